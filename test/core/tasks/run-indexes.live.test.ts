@@ -95,11 +95,14 @@ describe('dead tasks', () => {
     const tasks = Array.from({ length: 31_000 }, (_, n) => aTask(`new.t${n}`));
     await live.store.submitRun({ run: 'new', tasks, labels: {}, digest: '', append: false }, aContext({ root: 'new' }));
     expect(await firstDead()).toEqual(['r.a', 'r.b']);
+    const { capability } = tasks[0]!;
+    const { tasks: withOutcomes } = await live.store.page({ capability, withOutcomes: true, limit: 10 });
+    expect(withOutcomes.map(({ id }) => id)).toEqual(['r.a', 'r.b']);
   });
 
   it('lists those of an earlier version, before and after a manager has indexed them', async () => {
     const { redis, keys, store } = live;
-    await redis.del(keys.deadRuns, keys.indexed, keys.epoch);
+    await redis.del(keys.deadRuns, keys.outcomeRuns(aTask('a').capability), keys.indexed, keys.epoch);
     expect(await firstDead()).toEqual(['r.a', 'r.b']);
     await store.completeIndexes(signal);
     expect(await firstDead()).toEqual(['r.a', 'r.b']);

@@ -17,10 +17,10 @@ for i = 5, #ARGV do
   redis.call('ZADD', burying, 'XX', now + DISPATCH_MS, publishing)
 end
 for _, id in ipairs(redis.call('ZRANGEBYSCORE', burying, '-inf', now, 'LIMIT', 0, max)) do
-  local task = HMGET(KEY.task(id), TASK.state, TASK.deaths, TASK.retired_by, TASK.in_run)
+  local task = HMGET(KEY.task(id), TASK.state, TASK.deaths, TASK.retired_by, TASK.in_run, TASK.capability)
   if task.state == 'dead' then
     -- An agent of an earlier version has not done this.
-    index_death(id, task)
+    index_outcome(id, task, true)
     redis.call('ZADD', burying, now + DISPATCH_MS, id)
     found[#found + 1] = { id, tonumber(task.deaths) or 1, task.retired_by and 1 or 0 }
   else

@@ -90,7 +90,9 @@ local function end_task(id, state, reason, output, err, parents, task, field, is
   if state == 'dead' and not lazy.ended_by_dependency(state, reason) then
     redis.call('HINCRBY', key, TASK.deaths, 1)
     redis.call('ZADD', KEY.burying, now, id)
-    lazy.index_death(id, task)
+    lazy.index_outcome(id, task, true)
+  elseif reason == 'refused' then
+    lazy.index_outcome(id, task)
   end
   if task.reply then lazy.add_reply(id, task.reply, now) end
   if task.reserved_agent then redis.call('SREM', KEY.reserved(task.reserved_agent), id) end

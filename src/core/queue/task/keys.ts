@@ -138,6 +138,10 @@ export const taskKeys = {
     'zset per tenant; run id -> ms submitted; runs that contain tasks of the tenant, until they are deleted',
   ),
   deadRuns: key('label:#dead', 'zset; run id -> ms submitted; runs in which a task has died, until they are deleted'),
+  outcomeRuns: key(
+    (capability: string) => `label:#outcomes:{${capability}}`,
+    'zset per capability; run id -> ms submitted; runs in which one of its tasks has died or an approval was decided, until they are deleted',
+  ),
   indexed: key('indexed', 'hash; run id -> the tree, label and tenant indexes that contain the run; with the run'),
   underway: key('underway', 'hash; run id -> its label workflow_type, or empty; unfinished runs of several tasks'),
   endings: key(
@@ -331,7 +335,10 @@ export const EPOCH = defineHash('EPOCH', {
   lossy_until: time('lossy', 'ms until which new work is refused, because a server would lose it'),
   lossy_cause: text('why', 'the cause of that, and the command that repairs it'),
   has_tenant_indexes: flag('tix', '1: the runs of earlier versions were added to the indexes by tenant'),
-  has_dead_index: flag('dix', '1: the runs of earlier versions were added to the index of runs with dead tasks'),
+  has_dead_index: flag(
+    'dix',
+    '1: the runs of earlier versions were added to the indexes of runs with dead tasks and outcomes',
+  ),
   retention_proposals: json('keep', 'JSON; manager -> its retention settings. The longest periods apply'),
   retention_ms: number('keep_ms', 'the longest MUSTER_RETENTION_MS among them, for scripts'),
 });

@@ -1,4 +1,4 @@
--- Maintains the indexes of runs by root, label, tenant and death. A standalone task counts as a run of its own.
+-- Maintains the indexes of runs by root, label, tenant, death and outcome. A standalone task counts as a run of its own.
 
 -- @include common
 
@@ -17,11 +17,12 @@ local function index_run(run, at, names, is_new)
   return is_changed
 end
 
--- `task` has the field in_run. A task that died with a dependency is in the run of that dependency.
-local function index_death(id, task)
+-- For a task that has died, has been refused, or has an answered approval. `task` has the fields in_run and capability.
+-- A task that died with a dependency is in the run of that dependency.
+local function index_outcome(id, task, is_dead)
   local run = task.in_run and split(id) or id
   local at = redis.call('ZSCORE', KEY.runs, run)
-  if at then index_run(run, at, 'label:#dead') end
+  if at then index_run(run, at, 'label:#outcomes:{' .. task.capability .. '}' .. (is_dead and ' label:#dead' or '')) end
 end
 
 local has_indexes

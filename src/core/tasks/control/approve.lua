@@ -16,9 +16,10 @@
 -- @include core/ledger/outbox
 -- @lazy core/queue/waits/suspended
 -- @include open-approvals
+-- @include core/queue/task/run-indexes
 
 local id, asked_key, refuses, fields, shown_question, shown_risk, decision, by_agent = unpack(ARGV, 4, 11)
-local task = HMGET(KEY.task(id), TASK.state, TASK.capability, TASK.approval)
+local task = HMGET(KEY.task(id), TASK.state, TASK.capability, TASK.approval, TASK.in_run)
 if not task.state or is_open(id) then return { 'unknown', {}, '', {} } end
 local ready = {}
 local function may_answer(key)
@@ -83,6 +84,7 @@ if task.state ~= 'blocked' then
     redis.call('HSET', effects, (refuses == '1' and '#refusal:' or '#approval:') .. key, answer)
     redis.call('HDEL', effects, '#question:' .. key, '#risk:' .. key, '#schema:' .. key)
     lazy.suspended.wake(id, encode_target('approval', key), ready)
+    index_outcome(id, task)
     answers = { key, answer }
   end
   if #answers > 0 and rest then redis.call('HSET', effects, '#requested', cjson.encode(rest)) end

@@ -23,7 +23,8 @@ const filterRuns = loadScript('core/tasks/queries', 'filter-runs');
 
 /** Narrows the runs by index. `since` and `until` bound a run's submission time. Callers still check each task. */
 type Bounds = Pick<PageFilter, 'since' | 'until' | 'root' | 'labels' | 'sourceId' | 'tenant'> & {
-  readonly hasDead?: boolean;
+  /** Further indexes, each of which has all wanted runs. */
+  readonly indexes?: readonly string[];
 };
 
 /**
@@ -161,12 +162,12 @@ async function* treePages(
 }
 
 async function smallestIndex(redis: Redis, keys: CoreKeys, bounds: Bounds): Promise<string> {
-  const { labels, sourceId, tenant, hasDead } = bounds;
+  const { labels, sourceId, tenant } = bounds;
   const indexes = Object.entries(indexedLabels(labels, sourceId) ?? {}).flatMap(([name, value]) =>
     value === null ? [] : [keys.label(labelDigest(name, value))],
   );
   if (tenant !== undefined) indexes.push(keys.tenantRuns(tenant));
-  if (hasDead) indexes.push(keys.deadRuns);
+  indexes.push(...(bounds.indexes ?? []));
   if (indexes.length < 2) return indexes[0] ?? keys.runs;
   const sizes = await Promise.all(indexes.map((index) => redis.zcard(index)));
   return indexes[sizes.indexOf(Math.min(...sizes))]!;

@@ -280,11 +280,12 @@ export function taskQueries(connection: TaskConnection) {
     return ids !== undefined && ids.length <= MAX_INDEXED ? new Set(ids) : undefined;
   }
 
-  /** Whether the index of runs with dead tasks is complete, and has all that match. */
-  const seeksDead = async (filter: PageFilter): Promise<boolean> =>
-    hasOnly(filter, 'dead') &&
-    !filter.forRepair &&
-    (await redis.hexists(keys.epoch, EPOCH.has_dead_index.stored)) === 1;
+  /** Until a manager has indexed the runs of earlier versions, none can be used. */
+  async function indexesOfEnds(filter: PageFilter): Promise<string[]> {
+    const indexes = hasOnly(filter, 'dead') && filter.forRepair !== true ? [keys.deadRuns] : [];
+    if (filter.withOutcomes && filter.capability !== undefined) indexes.push(keys.outcomeRuns(filter.capability));
+    return indexes.length > 0 && (await redis.hexists(keys.epoch, EPOCH.has_dead_index.stored)) === 1 ? indexes : [];
+  }
 
   async function* limitedIds(): AsyncGenerator<readonly string[]> {
     for (const limit of (await redis.smembers(keys.limits)).sort()) {
@@ -469,8 +470,8 @@ export function taskQueries(connection: TaskConnection) {
         const { run, since, until: latest, root, labels, sourceId } = filter;
         const tenant = await indexedTenant(redis, keys, filter.tenant);
         const among = await fewInState(filter);
-        const hasDead = await seeksDead(filter);
-        const which = { run, since, until: latest, root, labels, sourceId, tenant, from, among, hasDead };
+        const indexes = await indexesOfEnds(filter);
+        const which = { run, since, until: latest, root, labels, sourceId, tenant, from, among, indexes };
         for await (const places of taskPages(redis, keys, which)) {
           const before = wanted.length;
           const placeOf = new Map(places.map((place) => [place.id, place]));

@@ -55,6 +55,8 @@ export interface PageFilter extends TaskFilter {
   readonly assignedTo?: string | undefined;
   /** The task is one of these. Has no index. */
   readonly ids?: readonly string[] | undefined;
+  /** With `capability`: the page may omit tasks that have neither died nor had an approval decided. */
+  readonly withOutcomes?: boolean;
   /** See source-id.ts. */
   readonly sourceId?: string | undefined;
   /** The release that the task is pinned to. */

@@ -1,5 +1,5 @@
 -- Adds the tasks of earlier versions to `approvals` and, if they are limited or blocked, to the backlog, and
--- indexes their deaths. Finds the tasks that are missing from another index of runs, and the budgets still in use.
+-- indexes their outcomes. Finds the tasks that are missing from another index of runs, and the budgets still in use.
 --
 -- ARGV[4..]: task ids
 -- Reply: the number of tasks added to `approvals`, {ids of the tasks that are missing from another index},
@@ -21,12 +21,13 @@ for i = 4, #ARGV do
     TASK.labels,
     TASK.tenant,
     TASK.in_run,
+    TASK.capability,
     TASK.budgeted,
     TASK.finished_at
   )
   if task.budgeted and not task.finished_at then budgeted[#budgeted + 1] = task.root or (split(id)) end
   if is_unindexed(id, task) then unindexed[#unindexed + 1] = id end
-  if task.state == 'dead' then index_death(id, task) end
+  if task.state == 'dead' or task.approval then index_outcome(id, task, task.state == 'dead') end
   local open, since = KEY.open(id), nil
   if task.state == 'blocked' then
     if redis.call('SISMEMBER', open, '#approval') == 1 then

@@ -88,7 +88,15 @@ const byNewest = (one: Candidate, other: Candidate): number => other.at - one.at
 /** Only narrows the search: mayRead() decides. */
 function filterFor({ tenant, labels = {} }: Reader, capability: string): PageFilter {
   const own = Object.entries(labels).filter(([label]) => (PRIVATE_LABELS as readonly string[]).includes(label));
-  return { capability, tenant, labels: Object.fromEntries(own), limit: WINDOW, outline: true, hidesCursor: true };
+  return {
+    capability,
+    tenant,
+    labels: Object.fromEntries(own),
+    withOutcomes: true,
+    limit: WINDOW,
+    outline: true,
+    hidesCursor: true,
+  };
 }
 
 async function latestTasks(tasks: Tasks, filter: PageFilter, isVisible: (task: Task) => boolean): Promise<Task[]> {

@@ -296,13 +296,16 @@ export class RedisTrees {
   }
 }
 
-/** A tree that an earlier version archived does not name the indexes of its tenants and deaths. */
+/** A tree that an earlier version archived does not name the indexes of its tenants, deaths and outcomes. */
 function withAllIndexes(runs: readonly RunLine[], tasks: WholeTree['tasks']): RunLine[] {
   const stored = new Map(tasks.map(({ id, fields }) => [id, fields]));
   return runs.map((run) => {
     const ids = run.members?.map((key) => joinTaskId(run.id, key)) ?? [run.id];
     const names = ids.flatMap((id) => stored.get(id)?.tenant ?? []).map(tenantIndex);
-    if (ids.some((id) => stored.get(id)?.state === 'dead')) names.push('label:#dead');
+    for (const { state, approval, capability } of ids.flatMap((id) => stored.get(id) ?? [])) {
+      if (state === 'dead') names.push('label:#dead');
+      if (state === 'dead' || approval !== undefined) names.push(`label:#outcomes:{${capability}}`);
+    }
     const missing = [...new Set(names)].filter((name) => !run.indexes.includes(name));
     return { ...run, indexes: [run.indexes, ...missing].join(' ') };
   });

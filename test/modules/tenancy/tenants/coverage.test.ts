@@ -9,7 +9,7 @@ const words = (...lines: string[]): string[] => lines.flatMap((line) => line.spl
 const REDIS = {
   erased: words(
     'task body outcome open after dependents fallen once handoffs history reviving run members watchers kept waiters',
-    'runs tree label tenantRuns deadRuns indexed underway endings retention burying cancelled sweeps uniques windows merges mergeChecks',
+    'runs tree label tenantRuns deadRuns outcomeRuns indexed underway endings retention burying cancelled sweeps uniques windows merges mergeChecks',
     'schedule schedules tenants breakers breakerWindow breakerReporters letters letter edited letterTenants tenantLetters refusals',
     'letterEntries letterIndex causes causeCounts causeMessages letterNames linkedRuns',
     'sessions decidedSessions session sessionMembers sessionFindings sessionCategory sessionActions sessionQuestions sessionAsking',
