@@ -50,7 +50,8 @@ export function hookFunction(declaration: string, at: SourceLine, files: readonl
   const bodies = files
     .flatMap(({ hooks }) => hooks.filter((hook) => hook.name === name))
     .flatMap(({ head, body, parameters: own }) => {
-      if (own !== parameters) throw new Error(`${head.path}.lua: hooks.${name} must take (${parameters}).`);
+      if (own.replaceAll(' ', '') !== parameters!.replaceAll(' ', ''))
+        throw new Error(`${head.path}.lua: hooks.${name} must take (${parameters}).`);
       return [{ ...head, text: '  do' }, ...body, { ...head, text: '  end' }];
     });
   const line = (text: string): SourceLine => ({ ...at, text });

@@ -105,11 +105,13 @@ export async function runScript(redis: Redis, script: Script, args: readonly Arg
 const MAX_SPREAD = 50_000;
 
 async function evalScript(redis: Redis, script: Script, args: readonly Argument[]): Promise<Reply> {
+  // Assembled first, so that a mistake in its files is not reported as an outage of Redis.
+  const { source } = script;
   if (isInProcess(redis)) return withStoreErrors(() => redis.evaluate(script, args), script.name);
   const slot = slotKey(args[0]);
   const keys = slot === undefined ? [] : [slot];
   if (args.length > MAX_SPREAD) {
-    const all = [script.source, keys.length, ...keys, ...args];
+    const all = [source, keys.length, ...keys, ...args];
     return withStoreErrors(() => redis.call('eval', all) as Promise<Reply>, script.name);
   }
   try {
@@ -117,5 +119,5 @@ async function evalScript(redis: Redis, script: Script, args: readonly Argument[
   } catch (error) {
     if (!(error instanceof Error && error.message.startsWith('NOSCRIPT'))) throw storeError(error, script.name);
   }
-  return withStoreErrors(() => redis.eval(script.source, keys.length, ...keys, ...args) as Promise<Reply>, script.name);
+  return withStoreErrors(() => redis.eval(source, keys.length, ...keys, ...args) as Promise<Reply>, script.name);
 }

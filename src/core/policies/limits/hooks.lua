@@ -46,6 +46,7 @@ function hooks.obstructed(id, task, holder, obstacle)
   if obstacle == 'outdated' then
     if task.limit then lazy.limits.give_back(id, task) end
     lazy.limits.apply_declared(id, task)
+    -- The earlier policies have found no obstacle, so only this one or a later one can.
     local grant
     grant, obstacle = try_start(id, task, holder)
     if grant then return grant end

@@ -167,7 +167,7 @@ local function advance(id, task, ready)
   if not place then
     invite(id, task)
     leave_lane(id, task)
-    return place_ready(id, task, ready)
+    return lazy.place_ready(id, task, ready)
   end
   redis.call('SREM', KEY.lanes(from), task.lane)
   if from == LOCKS_PLACE then

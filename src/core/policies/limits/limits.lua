@@ -6,6 +6,8 @@
 -- Slots are set members that never expire, so that the audit can find those that no task accounts for. Tasks also take
 -- slots under undefined keys, so that a limit defined later counts them.
 -- `task`: the result of read_task, or the same fields.
+--
+-- A module may have 200 names, including its copies of the kernel's functions. This one calls the largest through `lazy`.
 
 -- @include core/queue/task/common
 -- @include hash-writes
@@ -189,7 +191,7 @@ local function give_turn(id, task, key, ready, line)
   if task.lane then return advance(id, task, ready) end
   invite(id, task)
   leave_line(id, key, line or line_of(id, key, task), task.priority, task.tenant or '')
-  place_ready(id, task, ready)
+  lazy.place_ready(id, task, ready)
 end
 
 -- Earlier versions record only in `resumed` that a task with one limit needs no tokens.
@@ -226,7 +228,7 @@ local function admit_next(key, ready, passed)
   if not waiter then return 0 end
   local id, task = waiter.id, read_waiting(waiter.id, key)
   if not waits_at_limit(task, key) then return leave_line(id, key, waiter.line, waiter.class, waiter.tenant) end
-  if has_outdated_limits(task) then return make_ready(id, ready, withdraw(id, task)) end
+  if has_outdated_limits(task) then return lazy.make_ready(id, ready, withdraw(id, task)) end
   wait = ms_until_shared_room(key, id, task)
   if wait then
     -- Others must not wait while tokens accrue for a task that could not use them.

@@ -248,7 +248,7 @@ export function taskQueries(connection: TaskConnection) {
     } else if (hasOnly(filter, 'limited')) {
       yield* limitedIds();
     } else {
-      for await (const places of taskPages(redis, keys, { hasDead: await seeksDead(filter) })) {
+      for await (const places of taskPages(redis, keys, { indexes: await indexesOfEnds(filter) })) {
         yield* pages(
           await prefilter(
             places.map(({ id }) => id),
