@@ -1,7 +1,7 @@
 // The `muster` program. Each folder in commands/ has a definition.ts, which is loaded at startup, and implementations,
 // which are loaded when their command runs. Results go to stdout, everything else to stderr.
 
-import { Command, CommanderError } from 'commander';
+import { CommanderError } from 'commander';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
 import { registerAccess } from './commands/access/definition.js';
@@ -52,7 +52,7 @@ import { registerUp } from './commands/up/definition.js';
 import { registerVotes } from './commands/vote/definition.js';
 import { registerWorkflows } from './commands/workflow/definition.js';
 import { Output, write } from './output/output.js';
-import { exitCodeOf } from './program/command.js';
+import { Command } from './program/command.js';
 import { EXITS, exitOf } from './program/exits.js';
 import { registerOperationCommands } from './program/operation-commands.js';
 
@@ -141,7 +141,7 @@ export async function main(words: readonly string[] = process.argv.slice(2)): Pr
   const program = createProgram(words);
   try {
     await program.parseAsync(words, { from: 'user' });
-    process.exit(exitCodeOf(program));
+    process.exit(program.exitCode);
   } catch (error) {
     process.exit(printError(error, words));
   }

@@ -26,7 +26,7 @@ interface Leaf {
 function leaves(command: Command, path = 'muster'): Leaf[] {
   return command.commands.flatMap((child) => {
     const at = `${path} ${child.name()}`;
-    // withAction() adds --json to every command that can run. Commands without it only group others.
+    // runs() adds --json to every command that can run. Commands without it only group others.
     const own = child.options.some((option) => option.long === '--json') ? [{ path: at, command: child }] : [];
     return [...own, ...leaves(child, at)];
   });

@@ -1,5 +1,5 @@
-// Attaches actions to commands. Every command uses withAction(), so that --json and exit codes behave consistently.
-import type { Command } from 'commander';
+// The class of all commands. Every command that can run calls runs(), so that --json and exit codes behave consistently.
+import { Command as BaseCommand } from 'commander';
 import { Output } from '../output/output.js';
 
 export type Options = Readonly<Record<string, string | boolean | string[] | undefined>>;
@@ -8,27 +8,33 @@ export type Args = readonly (string | undefined)[];
 /** Runs a command. Resolves to the exit code, or to nothing if that is 0. */
 export type Action = (output: Output, words: Args, options: Options) => Promise<number | undefined> | Promise<void>;
 
-const exits = new WeakMap<Command, number>();
+export class Command extends BaseCommand {
+  /** On the program: the exit code of the command that ran. */
+  exitCode = 0;
 
-/** Adds --json and the action to a command. `load` imports the action lazily, which keeps startup fast. */
-export function withAction(command: Command, load: () => Promise<Action>): Command {
-  return command
-    .option('--json', 'print JSON: one document, or one per line for streams')
-    .action(async (...given: unknown[]) => {
-      const options = command.optsWithGlobals<Options>();
-      const words = given.slice(0, -2) as (string | undefined)[];
-      const act = await load();
-      exits.set(rootOf(command), (await act(new Output(options.json === true), words, options)) ?? 0);
+  override createCommand(name?: string): Command {
+    return new Command(name);
+  }
+
+  /** Adds options that several commands share. */
+  use<Rest extends unknown[]>(add: (command: Command, ...rest: Rest) => unknown, ...rest: Rest): this {
+    add(this, ...rest);
+    return this;
+  }
+
+  /** Adds --json, and the action that a module exports as `name`. The module is loaded lazily, which keeps startup fast. */
+  runs<Name extends string>(load: () => Promise<Readonly<Record<NoInfer<Name>, Action>>>, name: Name): this {
+    this.option('--json', 'print JSON: one document, or one per line for streams');
+    return this.action(async () => {
+      const options = this.optsWithGlobals<Options>();
+      const action = (await load())[name];
+      rootOf(this).exitCode = (await action(new Output(options.json === true), this.processedArgs, options)) ?? 0;
     });
-}
-
-/** The exit code of the command that ran. */
-export function exitCodeOf(program: Command): number {
-  return exits.get(program) ?? 0;
+  }
 }
 
 function rootOf(command: Command): Command {
-  return command.parent === null ? command : rootOf(command.parent);
+  return command.parent === null ? command : rootOf(command.parent as Command);
 }
 
 /** Parser for a repeatable option: collects its values in an array. */
@@ -37,4 +43,18 @@ export const collect = (value: string, before: readonly string[] = []): string[]
 export function text(options: Options, option: string): string | undefined {
   const value = options[option];
   return typeof value === 'string' ? value : undefined;
+}
+
+/** 'atLeast' is typed as --at-least. */
+export const flagOf = (option: string): string =>
+  `--${option.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+
+/** Parses the value of an option, or returns undefined if it was not given. `parse` also gets the flag, for its errors. */
+export function optional<T>(
+  options: Options,
+  option: string,
+  parse: (typed: string, flag: string) => T,
+): T | undefined {
+  const typed = text(options, option);
+  return typed === undefined ? undefined : parse(typed, flagOf(option));
 }

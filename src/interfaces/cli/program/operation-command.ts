@@ -1,9 +1,9 @@
 // Builds a command from an operation: path parameters become arguments, and other input fields become options.
-import { type Command, Option } from 'commander';
+import { Option } from 'commander';
 import { z } from 'zod';
 import type { Operation, StoreQuery } from '../../operations/operation.js';
 import { readInput } from '../input/option-values.js';
-import { collect, type Options, text, withAction } from './command.js';
+import { type Action, type Command, collect, type Options, text } from './command.js';
 import { toHelpPhrase } from './help-phrase.js';
 
 /** A field of the input with its option. */
@@ -40,17 +40,16 @@ export function defineOperation(command: Command, operation: Operation | StoreQu
   for (const [name, { description = '' }] of ofPath) command.argument(`<${kebab(name)}>`, toHelpPhrase(description));
   for (const { option } of fields) command.addOption(option);
   if (idempotency !== undefined) command.option('--idempotency-key <key>', toHelpPhrase(idempotency));
-  withAction(command, async () => {
+  const action: Action = async (output, words, options) => {
     const { runOperation } = await import('./run-operation.js');
-    return (output, words, options) => {
-      const given = fields.flatMap(({ name, option, read }) => {
-        const typed = options[option.attributeName()];
-        return typed === undefined ? [] : [[name, read(typed)]];
-      });
-      const named = ofPath.map(([name], i) => [name, words[i]]);
-      return runOperation(output, operation, Object.fromEntries([...given, ...named]), text(options, 'idempotencyKey'));
-    };
-  });
+    const given = fields.flatMap(({ name, option, read }) => {
+      const typed = options[option.attributeName()];
+      return typed === undefined ? [] : [[name, read(typed)]];
+    });
+    const named = ofPath.map(([name], i) => [name, words[i]]);
+    return runOperation(output, operation, Object.fromEntries([...given, ...named]), text(options, 'idempotencyKey'));
+  };
+  command.runs(async () => ({ action }), 'action');
 }
 
 function jsonSchemaOf(schema: z.ZodType | undefined): JsonSchema {

@@ -1,8 +1,8 @@
 // Generates commands from the operations in src/interfaces/operations/catalog.ts. If a command is defined in commands/, its
 // operation supplies only a missing description.
-import type { Command } from 'commander';
 import { FEATURES, operationsOf } from '../../operations/catalog.js';
 import type { Operation, StoreQuery } from '../../operations/operation.js';
+import type { Command } from './command.js';
 import { toHelpPhrase } from './help-phrase.js';
 
 /** If `words`, the command line, is given, only the operations that it may need are loaded, which is faster. */
@@ -20,7 +20,7 @@ export function registerOperationCommands(program: Command, words?: readonly str
 }
 
 function findCommand(parent: Command, name: string): Command | undefined {
-  return parent.commands.find((command) => command.name() === name);
+  return parent.commands.find((command) => command.name() === name) as Command | undefined;
 }
 
 /** Whether the typed command is in this group, and is not fully defined yet. */

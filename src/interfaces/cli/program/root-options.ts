@@ -1,6 +1,5 @@
 // Declares the options of commands that start a tree of tasks. input/root-options.ts reads them.
-import type { Command } from 'commander';
-import { collect } from './command.js';
+import { type Command, collect } from './command.js';
 
 /** `what`: the root, such as 'the workflow'. */
 export const withRootOptions = (command: Command, what: string): Command =>

@@ -1,6 +1,5 @@
 // Defines the commands `muster access ...`.
-import type { Command } from 'commander';
-import { collect, withAction } from '../../program/command.js';
+import { type Command, collect } from '../../program/command.js';
 
 export function registerAccess(program: Command): void {
   const access = program
@@ -8,78 +7,67 @@ export function registerAccess(program: Command): void {
     .description('manage API keys, and the users of RabbitMQ, Redis and PostgreSQL');
   const keys = access.command('keys').description('manage keys for the HTTP API');
   const module = () => import('./keys.js');
-  withAction(
-    keys
-      .command('create')
-      .description('create a key and print it; it is shown only once')
-      .requiredOption('--role <role>', 'guest, viewer, agent, operator or admin')
-      .requiredOption('--label <text>', 'what the key is for')
-      .option('--agent <id>', "with the role 'agent': the id of the agent that may use the key")
-      .option(
-        '--capability <name>',
-        "with the role 'agent': a capability that the agent may offer, or '*' for all; may be repeated",
-        collect,
-      )
-      .option('--tenant <name>', 'restrict the key to the work of this tenant; may be repeated', collect)
-      .option(
-        '--only <capability>',
-        "the key reaches the tasks of this capability, or '*' for all; may be repeated",
-        collect,
-      )
-      .option('--may-leave', 'with --tenant: the key may export and erase its tenant')
-      .option('--expires <duration>', "validity period, or 'never' (default: 90d)"),
-    async () => (await module()).keysCreate,
-  );
-  withAction(
-    keys.command('list').description('list keys without their secrets, oldest first'),
-    async () => (await module()).keysList,
-  );
-  withAction(
-    keys
-      .command('rotate')
-      .argument('<id>')
-      .description('issue and print a new secret for a key; the old one stays valid for a grace period')
-      .option('--grace <duration>', 'how long the old secret stays valid (default: 24h)'),
-    async () => (await module()).keysRotate,
-  );
-  withAction(
-    keys
-      .command('revoke')
-      .argument('<id>')
-      .description('revoke a key; all API processes reject it within 5 s')
-      .requiredOption('--reason <text>', 'the reason, for the journal'),
-    async () => (await module()).keysRevoke,
-  );
+  keys
+    .command('create')
+    .description('create a key and print it; it is shown only once')
+    .requiredOption('--role <role>', 'guest, viewer, agent, operator or admin')
+    .requiredOption('--label <text>', 'what the key is for')
+    .option('--agent <id>', "with the role 'agent': the id of the agent that may use the key")
+    .option(
+      '--capability <name>',
+      "with the role 'agent': a capability that the agent may offer, or '*' for all; may be repeated",
+      collect,
+    )
+    .option('--tenant <name>', 'restrict the key to the work of this tenant; may be repeated', collect)
+    .option(
+      '--only <capability>',
+      "the key reaches the tasks of this capability, or '*' for all; may be repeated",
+      collect,
+    )
+    .option('--may-leave', 'with --tenant: the key may export and erase its tenant')
+    .option('--expires <duration>', "validity period, or 'never' (default: 90d)")
+    .runs(module, 'keysCreate');
+  keys.command('list').description('list keys without their secrets, oldest first').runs(module, 'keysList');
+  keys
+    .command('rotate')
+    .argument('<id>')
+    .description('issue and print a new secret for a key; the old one stays valid for a grace period')
+    .option('--grace <duration>', 'how long the old secret stays valid (default: 24h)')
+    .runs(module, 'keysRotate');
+  keys
+    .command('revoke')
+    .argument('<id>')
+    .description('revoke a key; all API processes reject it within 5 s')
+    .requiredOption('--reason <text>', 'the reason, for the journal')
+    .runs(module, 'keysRevoke');
   registerUsers(access);
 }
 
 /** Commands for RabbitMQ and Redis users. Users are derived from a roster: a file of agents, or the registry. */
 function registerUsers(access: Command): void {
   const module = () => import('./users.js');
-  withAction(
-    withRoster(access.command('render').description('print the RabbitMQ and Redis users with their permissions'))
-      .option('--format <format>', 'definitions (RabbitMQ, JSON), script (rabbitmqctl), redis (ACL file) or passwords')
-      .option('--out <directory>', 'write all formats to this directory instead of printing one'),
-    async () => (await module()).accessRender,
-  );
-  withAction(
-    withRoster(
-      access
-        .command('apply')
-        .description("create or update the users through RabbitMQ's management API, and print what changed"),
+  access
+    .command('render')
+    .description('print the RabbitMQ and Redis users with their permissions')
+    .use(withRoster)
+    .option('--format <format>', 'definitions (RabbitMQ, JSON), script (rabbitmqctl), redis (ACL file) or passwords')
+    .option('--out <directory>', 'write all formats to this directory instead of printing one')
+    .runs(module, 'accessRender');
+  access
+    .command('apply')
+    .description("create or update the users through RabbitMQ's management API, and print what changed")
+    .use(withRoster)
+    .option('--management <url>', "the management API's URL, with credentials (default: MUSTER_MANAGEMENT_URL)")
+    .option('--redis', 'also update Redis users, with ACL SETUSER')
+    .option('--postgres', "also create PostgreSQL's roles and tables, as the administrator in MUSTER_POSTGRES_URL")
+    .option(
+      '--address-policy <when>',
+      'set the policy that keeps tasks for unknown agent ids: always, or if-new for a new installation only',
     )
-      .option('--management <url>', "the management API's URL, with credentials (default: MUSTER_MANAGEMENT_URL)")
-      .option('--redis', 'also update Redis users, with ACL SETUSER')
-      .option('--postgres', "also create PostgreSQL's roles and tables, as the administrator in MUSTER_POSTGRES_URL")
-      .option(
-        '--address-policy <when>',
-        'set the policy that keeps tasks for unknown agent ids: always, or if-new for a new installation only',
-      )
-      .option('--dry-run', 'print the changes without applying them')
-      .option('--prune', 'remove users of agents that are not in the roster')
-      .option('--rotate', 'also set the passwords of existing users'),
-    async () => (await import('../../runtime/setup-step.js')).setupStep((await module()).accessApply),
-  );
+    .option('--dry-run', 'print the changes without applying them')
+    .option('--prune', 'remove users of agents that are not in the roster')
+    .option('--rotate', 'also set the passwords of existing users')
+    .runs(module, 'accessApply');
 }
 
 function withRoster(command: Command): Command {

@@ -22,6 +22,7 @@ import { readRosterFile } from '../../input/roster-file.js';
 import { type Output, paint } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { withRedis, withStores } from '../../runtime/connections.js';
+import { setupStep } from '../../runtime/setup-step.js';
 import { planRoles } from './postgres-roles.js';
 import { RedisUserChanges } from './redis-users.js';
 import { type Secrets, withSecrets, writePrivateFile } from './secrets-file.js';
@@ -80,9 +81,9 @@ function render(output: Output, users: Users, format: string, options: Options):
   return undefined;
 }
 
-export async function accessApply(output: Output, _: readonly unknown[], options: Options): Promise<undefined> {
-  return withUsers(options, (users) => apply(output, users, options));
-}
+export const accessApply = setupStep((output, _, options) =>
+  withUsers(options, (users) => apply(output, users, options)),
+);
 
 async function apply(output: Output, users: Users, options: Options): Promise<undefined> {
   const { config, vhost, broker, redis, secrets, roster } = users;

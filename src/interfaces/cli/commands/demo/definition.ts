@@ -1,9 +1,8 @@
 /** Defines the command `muster demo`, which `npm start` runs. */
-import type { Command } from 'commander';
-import { withAction } from '../../program/command.js';
+import type { Command } from '../../program/command.js';
 
 export function registerDemo(program: Command): void {
-  const command = program
+  program
     .command('demo')
     .description('run a demo in which agents review, test and deploy a change in a git repository')
     .option('--repo <path>', 'a local git repository, which is not changed (default: a small one created for the demo)')
@@ -15,6 +14,6 @@ export function registerDemo(program: Command): void {
       'after',
       "\nThe demo runs the repository's own tests and build script, so use only repositories that you trust." +
         '\nIt runs until Ctrl-C, so that you can try other commands. Afterwards only ./.muster/demo is left, with the results of the last five demos.',
-    );
-  withAction(command, async () => (await import('./demo.js')).demo);
+    )
+    .runs(() => import('./demo.js'), 'demo');
 }

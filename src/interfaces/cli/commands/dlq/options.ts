@@ -1,12 +1,11 @@
 // The filter options that the `muster dlq` commands share, and their conversion into a filter.
-import type { Command } from 'commander';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { count } from '../../../../base/wording.js';
 import { LETTER_REASONS } from '../../../../core/queue/dead-letters/contract.js';
 import type { LetterFilter } from '../../../../modules/dead-letters/rules/filter.js';
 import { quote, readCount, readDuration, readName, readTaskId, readTenant } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Command, type Options, text } from '../../program/command.js';
 
 export function withFilterOptions(command: Command): Command {
   return command

@@ -1,19 +1,16 @@
 // Defines the command `muster events`.
-import type { Command } from 'commander';
-import { withAction } from '../../program/command.js';
+import type { Command } from '../../program/command.js';
 
 export function registerEvents(program: Command): void {
-  withAction(
-    program
-      .command('events')
-      .argument('[pattern]', "event names, such as 'task.*': '*' matches one word, '#' any number (default: all)")
-      .description('print events as they happen, until Ctrl-C')
-      .option('--root <id>', 'only events of the tree that this task or run belongs to')
-      .option('-n, --count <number>', 'stop after this many events')
-      .option(
-        '--after <id>',
-        'first print the stored events after this id, or all with 0. Events are stored only while an API is running',
-      ),
-    async () => (await import('./events.js')).events,
-  );
+  program
+    .command('events')
+    .argument('[pattern]', "event names, such as 'task.*': '*' matches one word, '#' any number (default: all)")
+    .description('print events as they happen, until Ctrl-C')
+    .option('--root <id>', 'only events of the tree that this task or run belongs to')
+    .option('-n, --count <number>', 'stop after this many events')
+    .option(
+      '--after <id>',
+      'first print the stored events after this id, or all with 0. Events are stored only while an API is running',
+    )
+    .runs(() => import('./events.js'), 'events');
 }

@@ -1,6 +1,6 @@
 // Defines the command `muster init`.
-import { Argument, type Command } from 'commander';
-import { withAction } from '../../program/command.js';
+import { Argument } from 'commander';
+import type { Command } from '../../program/command.js';
 
 /** The folders in templates/, and what each creates. */
 const TEMPLATES = {
@@ -10,7 +10,7 @@ const TEMPLATES = {
 };
 
 export function registerInit(program: Command): void {
-  const command = program
+  program
     .command('init')
     .description('create a project that runs without servers or an API key, and has tests')
     .addArgument(new Argument('[template]', 'the kind of project').choices(Object.keys(TEMPLATES)).default('chat'))
@@ -22,6 +22,6 @@ export function registerInit(program: Command): void {
         ...Object.entries(TEMPLATES).map(([name, description]) => `${name}: ${description}.`),
         'The project depends on a copy of this Muster, in its folder vendor/. No existing file is overwritten.',
       ].join('\n'),
-    );
-  withAction(command, async () => (await import('./init.js')).init);
+    )
+    .runs(() => import('./init.js'), 'init');
 }

@@ -1,11 +1,10 @@
 // Defines the command `muster submit`.
 
-import type { Command } from 'commander';
-import { collect, withAction } from '../../program/command.js';
+import { type Command, collect } from '../../program/command.js';
 import { withRootOptions } from '../../program/root-options.js';
 
 export function registerSubmit(program: Command): void {
-  const command = program
+  program
     .command('submit')
     .argument('<capability>', 'the capability that an agent must offer')
     .argument('[input]', 'the input, as with --input')
@@ -50,6 +49,7 @@ export function registerSubmit(program: Command): void {
     .option('--risk <number>', "with --approval: the risk, from 0 to 1; see 'muster autonomy allow'")
     .option('-w, --wait', 'wait for the task and print its result; exit 1 if it did not complete')
     .option('--stream', 'like --wait, but print what the task emits; the result is printed only if it emits nothing')
-    .option('--wait-timeout <duration>', 'how long to wait (default: 5m)');
-  withAction(withRootOptions(command, 'the task'), async () => (await import('./submit.js')).submit);
+    .option('--wait-timeout <duration>', 'how long to wait (default: 5m)')
+    .use(withRootOptions, 'the task')
+    .runs(() => import('./submit.js'), 'submit');
 }

@@ -1,6 +1,5 @@
 // Defines the commands `muster task ...`.
-import type { Command } from 'commander';
-import { collect, withAction } from '../../program/command.js';
+import { type Command, collect } from '../../program/command.js';
 
 /** Without --run, which takes no value in `task cancel`. */
 const withFilters = (command: Command): Command =>
@@ -40,122 +39,106 @@ const asDecision = (command: Command): Command =>
 export function registerTasks(program: Command): void {
   const task = program.command('task').description('inspect, cancel and approve tasks and runs');
   const module = () => import('./task.js');
-  withAction(
-    withFilters(task.command('list'))
-      .description('list tasks, newest runs first')
-      .option('-r, --run <id>', 'only this run')
-      .option('-n, --limit <count>', 'maximum number to list (default: 50)'),
-    async () => (await module()).taskList,
-  );
-  withAction(
-    task
-      .command('ready')
-      .description('list ready tasks that no agent has started, most urgent first')
-      .option('-l, --label <label>', 'only with this label: name=value, or name; may be repeated', collect)
-      .option('-n, --limit <count>', 'maximum number to list (default: 50)'),
-    async () => (await module()).taskReady,
-  );
-  withAction(
-    task
-      .command('show')
-      .argument('<id>', 'a task, a run, or the id of its message or its idempotency key')
-      .description('show all details of a task, or a run and its tasks')
-      .option('--tenant <name>', 'the tenant whose message id or idempotency key is meant')
-      .option('-t, --trace', 'show how long each task of the run waited and ran, as a chart')
-      .option('--summary', 'count the tasks of the run by capability and state'),
-    async () => (await module()).taskShow,
-  );
-  withAction(
-    task
-      .command('tree')
-      .argument('<id>', 'any task or run of the tree')
-      .description('draw the tree of tasks that one submission caused, with their states, durations and costs')
-      .option('--all', 'list every task, instead of folding large fan-outs; implied by --json'),
-    async () => (await import('./tree.js')).taskTree,
-  );
-  withAction(
-    task
-      .command('artifacts')
-      .argument('<id>', 'a task')
-      .argument('[name]', 'save the artifact with this name')
-      .description('list the files that a task has stored, or save one')
-      .option('-o, --output <file>', 'a new file, or - for stdout (default: the name of the artifact)'),
-    async () => (await import('./artifacts.js')).taskArtifacts,
-  );
-  withAction(
-    task
-      .command('stream')
-      .argument('<id>', 'a task, or with --tree a run')
-      .description('print what a task emits until it ends; exit 1 if it did not complete')
-      .option('--tree', 'also print what its descendants emit')
-      .option('--after <cursor>', 'start after this entry; --json prints the cursors'),
-    async () => (await import('./stream.js')).taskStream,
-  );
-  withAction(
-    task
-      .command('why')
-      .argument('<id>', 'a task, a run, or the id of its message or its idempotency key')
-      .description('explain in one sentence why a task is waiting, is running or has failed')
-      .option('--tenant <name>', 'the tenant whose message id or idempotency key is meant'),
-    async () => (await module()).taskWhy,
-  );
-  withAction(
-    task
-      .command('logs')
-      .argument('<id>', 'a task, or a run')
-      .description('print the lines that the handler of a task has logged')
-      .option('-f, --follow', 'print new lines until the task or tree has ended')
-      .option('--tree', 'include its descendants')
-      .option('--level <level>', 'only this level and above: debug, info, warn or error')
-      .option('--after <cursor>', 'only after the line with this cursor, which --json prints'),
-    async () => (await import('./logs.js')).taskLogs,
-  );
-  withAction(
-    asRepair(task.command('cancel'))
-      .argument('[id]', 'a task; omit it to select by filter')
-      .description(
-        'cancel a task, or all that match a filter, with their descendants; dependents follow their failure rules',
-      )
-      .option('--tree', 'accept the id of a run too, and succeed if the task has finished')
-      .option('--run', 'cancel all unfinished tasks of its run, and their descendants'),
-    async () => (await import('./repair.js')).taskCancel,
-  );
-  withAction(
-    asRepair(task.command('move'))
-      .description('move the unstarted tasks that match a filter to another capability')
-      .option('-r, --run <id>', 'only this run, or this standalone task')
-      .requiredOption('--to <capability>', 'the new capability'),
-    async () => (await import('./repair.js')).taskMove,
-  );
-  withAction(
-    asRepair(task.command('run-now'))
-      .description('end the delay of the scheduled and retrying tasks that match a filter')
-      .option('-r, --run <id>', 'only this run, or this standalone task'),
-    async () => (await import('./repair.js')).taskRunNow,
-  );
-  withAction(
-    task
-      .command('priority')
-      .argument('<id>', 'a task')
-      .argument('<priority>', 'P0 to P3, critical, high, medium, low, or 1 to 10')
-      .description('change the priority of a task that has not started or is between attempts'),
-    async () => (await module()).taskPriority,
-  );
-  withAction(
-    asDecision(task.command('approve'))
-      .description('approve a task that is awaiting approval, or all that match a filter')
-      .option('--key <text>', 'only the approval that the handler requested with this key')
-      .option('--note <text>', 'a comment, recorded in the journal and in the decision')
-      .option('--data <json>', 'data that the handler requested: JSON, @file, or - for stdin')
-      .option('--question <text>', 'only if its handler still asks this question'),
-    async () => (await import('./decide.js')).taskApprove,
-  );
-  withAction(
-    asDecision(task.command('refuse'))
-      .description('refuse an approval; the task is cancelled, or its handler continues without the approval')
-      .requiredOption('--reason <text>', 'the reason, for the task and the journal')
-      .option('--key <text>', 'only the approval that the handler requested with this key')
-      .option('--question <text>', 'only if its handler still asks this question'),
-    async () => (await import('./decide.js')).taskRefuse,
-  );
+  task
+    .command('list')
+    .use(withFilters)
+    .description('list tasks, newest runs first')
+    .option('-r, --run <id>', 'only this run')
+    .option('-n, --limit <count>', 'maximum number to list (default: 50)')
+    .runs(module, 'taskList');
+  task
+    .command('ready')
+    .description('list ready tasks that no agent has started, most urgent first')
+    .option('-l, --label <label>', 'only with this label: name=value, or name; may be repeated', collect)
+    .option('-n, --limit <count>', 'maximum number to list (default: 50)')
+    .runs(module, 'taskReady');
+  task
+    .command('show')
+    .argument('<id>', 'a task, a run, or the id of its message or its idempotency key')
+    .description('show all details of a task, or a run and its tasks')
+    .option('--tenant <name>', 'the tenant whose message id or idempotency key is meant')
+    .option('-t, --trace', 'show how long each task of the run waited and ran, as a chart')
+    .option('--summary', 'count the tasks of the run by capability and state')
+    .runs(module, 'taskShow');
+  task
+    .command('tree')
+    .argument('<id>', 'any task or run of the tree')
+    .description('draw the tree of tasks that one submission caused, with their states, durations and costs')
+    .option('--all', 'list every task, instead of folding large fan-outs; implied by --json')
+    .runs(() => import('./tree.js'), 'taskTree');
+  task
+    .command('artifacts')
+    .argument('<id>', 'a task')
+    .argument('[name]', 'save the artifact with this name')
+    .description('list the files that a task has stored, or save one')
+    .option('-o, --output <file>', 'a new file, or - for stdout (default: the name of the artifact)')
+    .runs(() => import('./artifacts.js'), 'taskArtifacts');
+  task
+    .command('stream')
+    .argument('<id>', 'a task, or with --tree a run')
+    .description('print what a task emits until it ends; exit 1 if it did not complete')
+    .option('--tree', 'also print what its descendants emit')
+    .option('--after <cursor>', 'start after this entry; --json prints the cursors')
+    .runs(() => import('./stream.js'), 'taskStream');
+  task
+    .command('why')
+    .argument('<id>', 'a task, a run, or the id of its message or its idempotency key')
+    .description('explain in one sentence why a task is waiting, is running or has failed')
+    .option('--tenant <name>', 'the tenant whose message id or idempotency key is meant')
+    .runs(module, 'taskWhy');
+  task
+    .command('logs')
+    .argument('<id>', 'a task, or a run')
+    .description('print the lines that the handler of a task has logged')
+    .option('-f, --follow', 'print new lines until the task or tree has ended')
+    .option('--tree', 'include its descendants')
+    .option('--level <level>', 'only this level and above: debug, info, warn or error')
+    .option('--after <cursor>', 'only after the line with this cursor, which --json prints')
+    .runs(() => import('./logs.js'), 'taskLogs');
+  task
+    .command('cancel')
+    .use(asRepair)
+    .argument('[id]', 'a task; omit it to select by filter')
+    .description(
+      'cancel a task, or all that match a filter, with their descendants; dependents follow their failure rules',
+    )
+    .option('--tree', 'accept the id of a run too, and succeed if the task has finished')
+    .option('--run', 'cancel all unfinished tasks of its run, and their descendants')
+    .runs(() => import('./repair.js'), 'taskCancel');
+  task
+    .command('move')
+    .use(asRepair)
+    .description('move the unstarted tasks that match a filter to another capability')
+    .option('-r, --run <id>', 'only this run, or this standalone task')
+    .requiredOption('--to <capability>', 'the new capability')
+    .runs(() => import('./repair.js'), 'taskMove');
+  task
+    .command('run-now')
+    .use(asRepair)
+    .description('end the delay of the scheduled and retrying tasks that match a filter')
+    .option('-r, --run <id>', 'only this run, or this standalone task')
+    .runs(() => import('./repair.js'), 'taskRunNow');
+  task
+    .command('priority')
+    .argument('<id>', 'a task')
+    .argument('<priority>', 'P0 to P3, critical, high, medium, low, or 1 to 10')
+    .description('change the priority of a task that has not started or is between attempts')
+    .runs(module, 'taskPriority');
+  task
+    .command('approve')
+    .use(asDecision)
+    .description('approve a task that is awaiting approval, or all that match a filter')
+    .option('--key <text>', 'only the approval that the handler requested with this key')
+    .option('--note <text>', 'a comment, recorded in the journal and in the decision')
+    .option('--data <json>', 'data that the handler requested: JSON, @file, or - for stdin')
+    .option('--question <text>', 'only if its handler still asks this question')
+    .runs(() => import('./decide.js'), 'taskApprove');
+  task
+    .command('refuse')
+    .use(asDecision)
+    .description('refuse an approval; the task is cancelled, or its handler continues without the approval')
+    .requiredOption('--reason <text>', 'the reason, for the task and the journal')
+    .option('--key <text>', 'only the approval that the handler requested with this key')
+    .option('--question <text>', 'only if its handler still asks this question')
+    .runs(() => import('./decide.js'), 'taskRefuse');
 }

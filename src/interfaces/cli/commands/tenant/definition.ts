@@ -1,6 +1,5 @@
 // Defines the commands `muster tenant ...`. A command without a description inherits its operation's summary.
-import type { Command } from 'commander';
-import { collect, withAction } from '../../program/command.js';
+import { type Command, collect } from '../../program/command.js';
 
 export function registerTenants(program: Command): void {
   const tenant = program.command('tenant').description('manage the customers or teams that share this installation');
@@ -19,29 +18,24 @@ export function registerTenants(program: Command): void {
       .option('-c, --concurrency <count>', `maximum number of its running tasks${none}`)
       .option('-r, --rate <rate>', `maximum rate at which its attempts start, such as '100/min'${none}`)
       .option('--burst <count>', 'how many attempts may start at once after an idle period');
-  withAction(
-    withSettings(named('create'))
-      .option(
-        '--role <role>',
-        'the role of its key: agent (default) submits and reads; operator also approves; viewer; guest',
-      )
-      .option('--only <capability>', "a capability that its key may start, or '*' for all; may be repeated", collect)
-      .option('--expires <duration>', "the lifetime of its key, such as 30d, or 'never'; default: 90d"),
-    async () => (await module()).tenantCreate,
-  );
-  withAction(withSettings(named('set'), "; 'none' removes it"), async () => (await module()).tenantSet);
-  withAction(tenant.command('list'), async () => (await module()).tenantList);
-  withAction(named('show'), async () => (await module()).tenantShow);
-  withAction(
-    named('export')
-      .description("write a tenant's data, one JSON document per line")
-      .option('-o, --output <file>', 'write to this file instead of stdout'),
-    async () => (await import('./data.js')).tenantExport,
-  );
-  withAction(
-    named('erase')
-      .option('--dry-run', 'only count what would be erased')
-      .option('-y, --yes', 'do not ask for confirmation'),
-    async () => (await import('./data.js')).tenantErase,
-  );
+  named('create')
+    .use(withSettings)
+    .option(
+      '--role <role>',
+      'the role of its key: agent (default) submits and reads; operator also approves; viewer; guest',
+    )
+    .option('--only <capability>', "a capability that its key may start, or '*' for all; may be repeated", collect)
+    .option('--expires <duration>', "the lifetime of its key, such as 30d, or 'never'; default: 90d")
+    .runs(module, 'tenantCreate');
+  named('set').use(withSettings, "; 'none' removes it").runs(module, 'tenantSet');
+  tenant.command('list').runs(module, 'tenantList');
+  named('show').runs(module, 'tenantShow');
+  named('export')
+    .description("write a tenant's data, one JSON document per line")
+    .option('-o, --output <file>', 'write to this file instead of stdout')
+    .runs(() => import('./data.js'), 'tenantExport');
+  named('erase')
+    .option('--dry-run', 'only count what would be erased')
+    .option('-y, --yes', 'do not ask for confirmation')
+    .runs(() => import('./data.js'), 'tenantErase');
 }

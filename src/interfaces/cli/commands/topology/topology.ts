@@ -24,12 +24,12 @@ import { currentActor } from '../../../../core/journal/actor.js';
 import { namedCapabilities } from '../../../../modules/tenancy/server-users/roster.js';
 import { journaled } from '../../../operations/journaled.js';
 import { readRosterFile } from '../../input/roster-file.js';
-import type { Output } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { text } from '../../program/command.js';
 import { liveConfig, withClient } from '../../runtime/connections.js';
+import { setupStep } from '../../runtime/setup-step.js';
 
 /** Rejects if a queue or exchange exists with different settings, and leaves it unchanged. */
-export async function topologyApply(output: Output, _words: readonly unknown[], options: Options): Promise<undefined> {
+export const topologyApply = setupStep(async (output, _words, options) => {
   const given = Array.isArray(options.capability) ? options.capability : [];
   for (const capability of given) validate(name, capability, '--capability');
   const file = text(options, 'agents');
@@ -71,8 +71,7 @@ export async function topologyApply(output: Output, _words: readonly unknown[], 
       ];
     });
   });
-  return undefined;
-}
+});
 
 /**
  * Declares whatever MUSTER_TOPOLOGY says, since the command may inherit that setting from an agent. With that setting, a

@@ -1,9 +1,9 @@
 /** Defines the command `muster up`. */
-import { type Command, Option } from 'commander';
-import { withAction } from '../../program/command.js';
+import { Option } from 'commander';
+import type { Command } from '../../program/command.js';
 
 export function registerUp(program: Command): void {
-  const command = program
+  program
     .command('up')
     .description('start RabbitMQ, Redis, a manager and the HTTP API for this folder, until Ctrl-C')
     .option('--agents', 'also start the sample agents')
@@ -15,6 +15,6 @@ export function registerUp(program: Command): void {
       '\nKeeps its data in ./.muster/data, and writes the addresses to ./.muster/env.json, where commands in other terminals find them.' +
         '\nCrashed processes are reported and restarted.' +
         '\nIf AMQP_URL and REDIS_URL are set, it uses those servers and starts none. The same applies to MUSTER_POSTGRES_URL.',
-    );
-  withAction(command, async () => (await import('./up.js')).up);
+    )
+    .runs(() => import('./up.js'), 'up');
 }

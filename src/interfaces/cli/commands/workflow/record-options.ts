@@ -1,6 +1,5 @@
 // Declares the options with which `muster workflow export`, `check` and `rehearse` select workflows. records.ts reads them.
-import type { Command } from 'commander';
-import { collect } from '../../program/command.js';
+import { type Command, collect } from '../../program/command.js';
 
 export const withRecordOptions = (command: Command): Command =>
   command
