@@ -57,6 +57,15 @@ export function readCount(text: string, option: string, max: number): number {
   throw InvalidInput(option, `${quote(text)} is not a number from 1 to ${max}`);
 }
 
+export function readPort(text: string, option: string): number {
+  if (/^\d{1,5}$/.test(text) && Number(text) <= 65_535) return Number(text);
+  throw InvalidInput(option, `${quote(text)} is not a port; use a number from 0 to 65535`);
+}
+
+/** These pass any other string through, for a schema to judge. */
+export const asInteger = (text: string): number | string => (/^\d+$/.test(text) ? Number(text) : text);
+export const asNumber = (text: string): number | string => (/^\d+(\.\d+)?$/.test(text) ? Number(text) : text);
+
 /** Reads JSON: a literal, '@file' for a file, or '-' for stdin. */
 export function readInput(given: string | undefined): unknown {
   if (given === undefined) return {};

@@ -1,17 +1,14 @@
 // Reads the options --unique, --unique-for, --debounce and --max-wait.
 import { InvalidInput } from '../../../base/errors/errors.js';
 import type { SubmitOptions } from '../../../core/tasks/client.js';
-import { type Options, text } from '../program/command.js';
+import { type Options, optional, text } from '../program/command.js';
 import { readDuration } from './option-values.js';
 
 export function readUnique(options: Options): SubmitOptions['unique'] {
   const [key, span] = [text(options, 'unique'), text(options, 'uniqueFor')];
-  const ms = (option: string, flag: string): number | undefined => {
-    const value = text(options, option);
-    return value === undefined ? undefined : Math.ceil(readDuration(value, flag));
-  };
-  const debounceMs = ms('debounce', '--debounce');
-  const maxWaitMs = ms('maxWait', '--max-wait');
+  const readMs = (typed: string, flag: string): number => Math.ceil(readDuration(typed, flag));
+  const debounceMs = optional(options, 'debounce', readMs);
+  const maxWaitMs = optional(options, 'maxWait', readMs);
   if (maxWaitMs !== undefined && debounceMs === undefined) throw InvalidInput('--max-wait', 'it needs --debounce');
   if (key === undefined) {
     if (debounceMs !== undefined) throw InvalidInput('--debounce', 'it needs a key; add --unique');

@@ -78,11 +78,13 @@ function writeText(stream: 1 | 2, text: string): void {
 let hasProgressLine = false;
 let isClearedAtExit = false;
 
+export const digits = (count: number): string => count.toLocaleString('en-US');
+
 /** A progress bar, such as '[=====>    ] 50 % of 12, dead letters exported'. */
 export function progressBar(done: number, of: number, words: string): string {
   const share = of === 0 ? 1 : Math.min(1, done / of);
   const full = Math.floor(share * 24);
-  return `[${'='.repeat(full)}${full < 24 ? '>' : ''}${' '.repeat(Math.max(0, 23 - full))}] ${Math.floor(share * 100)} % of ${of.toLocaleString('en-US')}, ${words}`;
+  return `[${'='.repeat(full)}${full < 24 ? '>' : ''}${' '.repeat(Math.max(0, 23 - full))}] ${Math.floor(share * 100)} % of ${digits(of)}, ${words}`;
 }
 
 /**

@@ -2,9 +2,9 @@
 import { checked, type Operation, perform, type StoreQuery } from '../../operations/operation.js';
 import { warnIfNoAgent } from '../output/no-agent-warning.js';
 import { type Output, painted, pairs, table } from '../output/output.js';
-import { cliCaller } from '../runtime/caller.js';
-import { withClient, withStores } from '../runtime/connections.js';
-import { EXITS } from './exits.js';
+import { cliCaller, invoke } from '../runtime/caller.js';
+import { withClient } from '../runtime/connections.js';
+import { noteMore } from '../runtime/pages.js';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -13,20 +13,16 @@ export async function runOperation(
   operation: Operation | StoreQuery,
   typed: Fields,
   idempotencyKey?: string,
-): Promise<number> {
+): Promise<void> {
   // Validate before connecting, so that invalid options fail immediately.
   const given = checked(operation, typed, 'The input');
-  if (operation.needs === 'stores') {
-    await withStores(async (stores) => show(output, operation, given, await operation.run(stores, given)));
-    return EXITS.ok.code;
-  }
+  if (operation.needs === 'stores') return show(output, operation, given, await invoke(operation, given));
   const { capabilities } = operation;
   await withClient(async (client) => {
     const answer = await perform(operation, { ...cliCaller(client), idempotencyKey }, given);
     if (capabilities !== undefined) await warnIfNoAgent(output, client, capabilities(given));
     show(output, operation, given, answer);
   });
-  return EXITS.ok.code;
 }
 
 function show(output: Output, operation: Operation | StoreQuery, given: Fields, answer: unknown): void {
@@ -38,7 +34,7 @@ function show(output: Output, operation: Operation | StoreQuery, given: Fields, 
   const { items, next } = answer as { items?: readonly unknown[]; next?: unknown };
   // Some lists always return `next`, so that the caller can resume later.
   const isWhole = typeof given.limit === 'number' && (items?.length ?? 0) < given.limit;
-  if (typeof next === 'string' && !isWhole && !output.json) output.note(`There may be more: --cursor ${next}`);
+  if (typeof next === 'string' && !isWhole) noteMore(output, next);
 }
 
 /** Prints a list as a table, and an object as lines with a name and a value. */

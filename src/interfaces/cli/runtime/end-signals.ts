@@ -4,6 +4,7 @@
  */
 import { keepAlive } from '../../../base/process/keep-alive.js';
 import { type EndSignal, exitCodeOf, onSignals } from '../../../base/process/signals.js';
+import { EXITS } from '../program/exits.js';
 
 // A terminal sends Ctrl-C to both this process and npm, which forwards it, so signals within this time count as one.
 const SIGNAL_DEBOUNCE_MS = 2_000;
@@ -64,6 +65,10 @@ export function untilInterrupted({ signal }: Interruption): Promise<void> {
   });
 }
 
+/** The exit code of a server that has stopped cleanly. SIGTERM is its usual end, and so no failure. */
+export const exitCodeAfterStop = ({ signal }: Interruption): number =>
+  (signal.reason === 'SIGINT' ? EXITS.interrupted : EXITS.ok).code;
+
 /**
  * Waits for `starting`. On a signal, calls `beforeExit` and exits immediately; the guards terminate whatever has
  * started.
@@ -71,11 +76,11 @@ export function untilInterrupted({ signal }: Interruption): Promise<void> {
 export async function exitOnInterrupt<T>(
   interruption: Interruption,
   starting: Promise<T>,
-  beforeExit: () => void,
+  beforeExit?: () => void,
 ): Promise<T> {
   const started = new AbortController();
   const exit = (): void => {
-    beforeExit();
+    beforeExit?.();
     process.exit(interruption.exitCode);
   };
   interruption.signal.addEventListener('abort', exit, { signal: started.signal });

@@ -1,5 +1,8 @@
 // Reads the paged lists of operations for commands, which print one list.
 import type { Page } from '../../../base/paging.js';
+import { readCount } from '../input/option-values.js';
+import type { Output } from '../output/output.js';
+import { type Options, text } from '../program/command.js';
 
 /** For a list that its operation reads whole, and pages in memory. */
 export const WHOLE_LIST = { limit: Number.POSITIVE_INFINITY };
@@ -8,7 +11,7 @@ export const WHOLE_LIST = { limit: Number.POSITIVE_INFINITY };
 export async function collectPages<T>(
   limit: number,
   read: (at: { limit: number; cursor: string | undefined }) => Promise<Page<T>>,
-): Promise<{ items: T[]; hasMore: boolean }> {
+): Promise<Page<T>> {
   const items: T[] = [];
   let cursor: string | undefined;
   do {
@@ -16,5 +19,15 @@ export async function collectPages<T>(
     items.push(...page.items);
     cursor = page.next;
   } while (cursor !== undefined && items.length < limit);
-  return { items, hasMore: cursor !== undefined };
+  return cursor === undefined ? { items } : { items, next: cursor };
+}
+
+/** The options --limit and --cursor. */
+export const readPage = (options: Options, max: number) => ({
+  limit: readCount(text(options, 'limit') ?? '50', '--limit', max),
+  cursor: text(options, 'cursor'),
+});
+
+export function noteMore(output: Output, next: string | undefined): void {
+  if (next !== undefined && !output.json) output.note(`There may be more: --cursor ${next}`);
 }

@@ -7,7 +7,9 @@ import { errorMessage } from '../../../base/errors/record.js';
 import { fromEnvironment, loadConfig } from '../../../base/process/config.js';
 import { systemClock } from '../../../base/time/clock.js';
 import { formatDuration } from '../../../base/time/duration.js';
+import type { Output } from '../output/output.js';
 import { checkBroker, checkStore } from './connections.js';
+import { exitOnInterrupt, type Interruption } from './end-signals.js';
 
 const UNREACHABLE: readonly string[] = ['BROKER_UNAVAILABLE', 'STORE_UNAVAILABLE'];
 const PAUSE_MS = 1000;
@@ -41,6 +43,12 @@ export async function retryWhileUnreachable<T>(start: () => Promise<T>, log: (li
   if (loggedAt !== undefined)
     log(`RabbitMQ and Redis are now reachable, after ${formatDuration(performance.now() - startedAt)}.`);
   return started;
+}
+
+/** Like retryWhileUnreachable(), for a command. It exits if a signal arrives first. */
+export function startWhenReachable<T>(output: Output, interruption: Interruption, start: () => Promise<T>): Promise<T> {
+  const starting = retryWhileUnreachable(start, (line) => output.note(line));
+  return exitOnInterrupt(interruption, starting);
 }
 
 /** Rejects if nothing is listening at the configured address of RabbitMQ or Redis. */

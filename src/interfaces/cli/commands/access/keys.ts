@@ -12,7 +12,7 @@ import { Configuration } from '../../../../modules/storage/configuration/configu
 import { savingKeys } from '../../../../modules/storage/configuration/stores.js';
 import { quote, readDuration } from '../../input/option-values.js';
 import { type Output, paint, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { withRedis } from '../../runtime/connections.js';
 
 const DEFAULT_EXPIRES = '90d';
@@ -21,7 +21,7 @@ const DEFAULT_GRACE = '24h';
 export const FIRST_KEY =
   "This is the first key of the installation, so the API and the dashboard now require credentials from this machine too. For your own, run 'muster access keys create --role admin --label me'.";
 
-export async function keysCreate(output: Output, _: readonly unknown[], options: Options): Promise<undefined> {
+export async function keysCreate(output: Output, _: Args, options: Options): Promise<void> {
   const expires = text(options, 'expires') ?? DEFAULT_EXPIRES;
   await withKeys(output, async (keys) => {
     const isFirst = (await keys.list()).length === 0;
@@ -40,37 +40,25 @@ export async function keysCreate(output: Output, _: readonly unknown[], options:
     printKey(output, created);
     if (isFirst) output.note(FIRST_KEY);
   });
-  return undefined;
 }
 
-export async function keysRotate(
-  output: Output,
-  [id = '']: readonly (string | undefined)[],
-  options: Options,
-): Promise<undefined> {
+export async function keysRotate(output: Output, [id = '']: Args, options: Options): Promise<void> {
   const graceMs = readDuration(text(options, 'grace') ?? DEFAULT_GRACE, '--grace');
   printKey(output, await withKeys(output, (keys) => keys.rotate(id, graceMs)));
-  return undefined;
 }
 
-export async function keysRevoke(
-  output: Output,
-  [id = '']: readonly (string | undefined)[],
-  options: Options,
-): Promise<undefined> {
+export async function keysRevoke(output: Output, [id = '']: Args, options: Options): Promise<void> {
   const record = await withKeys(output, (keys) => keys.revoke(id, text(options, 'reason') ?? ''));
   output.result(record, () => `Revoked '${id}' (${record.label}). All API processes reject it within 5 s.`);
-  return undefined;
 }
 
-export async function keysList(output: Output): Promise<undefined> {
+export async function keysList(output: Output): Promise<void> {
   const all = await withKeys(output, (keys) => keys.list());
   output.result(all, () =>
     all.length === 0
       ? "No API keys. Create one with 'muster access keys create'."
       : table(['id', 'role', 'agent', 'may offer', 'state', 'expires', 'created by', 'label', 'scope'], all.map(row)),
   );
-  return undefined;
 }
 
 /** How many names of a list the table shows; --json has all. */

@@ -20,7 +20,7 @@ import { type Roster, rosterOf } from '../../../../modules/tenancy/server-users/
 import { refuseLossyServers } from '../../../../modules/views/overview/lossy-servers.js';
 import { readRosterFile } from '../../input/roster-file.js';
 import { type Output, paint } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { withRedis, withStores } from '../../runtime/connections.js';
 import { setupStep } from '../../runtime/setup-step.js';
 import { planRoles } from './postgres-roles.js';
@@ -38,14 +38,13 @@ interface Users {
 
 const FORMATS = ['definitions', 'script', 'redis', 'passwords'] as const;
 
-export async function accessRender(output: Output, _: readonly unknown[], options: Options): Promise<undefined> {
-  const format = text(options, 'format') ?? 'definitions';
-  if (!(FORMATS as readonly string[]).includes(format))
-    throw InvalidInput('--format', `use one of ${FORMATS.join(', ')}`);
+export async function accessRender(output: Output, _: Args, options: Options): Promise<void> {
+  const format = FORMATS.find((known) => known === (options.format ?? 'definitions'));
+  if (format === undefined) throw InvalidInput('--format', `use one of ${FORMATS.join(', ')}`);
   return withUsers(options, (users) => render(output, users, format, options));
 }
 
-function render(output: Output, users: Users, format: string, options: Options): undefined {
+function render(output: Output, users: Users, format: (typeof FORMATS)[number], options: Options): void {
   const { broker, secrets, vhost, config } = users;
   const redis = users.redis(config.REDIS_URL !== undefined && isCluster(config.REDIS_URL));
   const { passwords } = secrets;
@@ -59,9 +58,8 @@ function render(output: Output, users: Users, format: string, options: Options):
   };
   const directory = text(options, 'out');
   if (directory === undefined) {
-    const printed = texts[format as (typeof FORMATS)[number]];
-    output.result({ format, text: printed }, () => printed.trimEnd());
-    return undefined;
+    output.result({ format, text: texts[format] }, () => texts[format].trimEnd());
+    return;
   }
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const files = {
@@ -78,14 +76,14 @@ function render(output: Output, users: Users, format: string, options: Options):
     '  users.acl         for aclfile in redis.conf',
     '  passwords         give each password to its agent, then delete the file',
   ]);
-  return undefined;
 }
 
 export const accessApply = setupStep((output, _, options) =>
   withUsers(options, (users) => apply(output, users, options)),
 );
 
-async function apply(output: Output, users: Users, options: Options): Promise<undefined> {
+/** Succeeds even if a replica is unreachable: the primary is up to date, so a waiting deployment can continue. */
+async function apply(output: Output, users: Users, options: Options): Promise<void> {
   const { config, vhost, broker, redis, secrets, roster } = users;
   const url = text(options, 'management') ?? config.MUSTER_MANAGEMENT_URL;
   if (url === undefined) throw InvalidConfig('MUSTER_MANAGEMENT_URL is not set; set it, or use --management');
@@ -151,8 +149,6 @@ async function apply(output: Output, users: Users, options: Options): Promise<un
     ]);
     // In a deployment, this may be the only process that sees the policies. It comes last, so that logins can be repaired.
     await refuseLossyServers({ ...config, MUSTER_MANAGEMENT_URL: url });
-    // Exit 0 even if a replica is unreachable: the primary is up to date, so a waiting deployment can continue.
-    return undefined;
   } finally {
     redisChanges?.disconnect();
   }

@@ -9,13 +9,12 @@ import { shownStatus } from '../../../../core/registry/stalls.js';
 import { stuckText } from '../../../../core/registry/stuck-slots.js';
 import { exposedAs } from '../../../../modules/tenancy/exposure/rules.js';
 import { msSince } from '../../../../modules/views/why/rules/snapshot.js';
-import { perform } from '../../../operations/operation.js';
 import { drainAgent, undrainAgent } from '../../../operations/registry.js';
 import { readName } from '../../input/option-values.js';
 import { type Output, paint, painted, pairs, table } from '../../output/output.js';
 import { type Args, type Options, text } from '../../program/command.js';
-import { cliCaller } from '../../runtime/caller.js';
-import { withClient, withStores } from '../../runtime/connections.js';
+import { invoke } from '../../runtime/caller.js';
+import { withStores } from '../../runtime/connections.js';
 
 export async function agentList(output: Output, _words: Args, options: Options): Promise<void> {
   const capabilities = ((options.capability as string[] | undefined) ?? []).map((name) =>
@@ -102,13 +101,11 @@ function exposedText({ capabilities }: AgentRecord): string | undefined {
 export async function agentDrain(output: Output, [word]: Args, options: Options): Promise<void> {
   const id = readName(word ?? '', 'The agent id');
   const draining = options.undo !== true;
-  return withClient(async (client) => {
-    const operation = draining ? drainAgent : undrainAgent;
-    const { in_flight: inFlight } = await perform(operation, cliCaller(client), { agent_id: id });
-    output.result({ agent: id, draining, in_flight: inFlight }, () =>
-      draining
-        ? `${id} is draining and receives no new tasks; ${inFlight} still running. A restart or --undo ends the drain`
-        : `${id} receives tasks again`,
-    );
-  });
+  const operation = draining ? drainAgent : undrainAgent;
+  const { in_flight: inFlight } = await invoke(operation, { agent_id: id });
+  output.result({ agent: id, draining, in_flight: inFlight }, () =>
+    draining
+      ? `${id} is draining and receives no new tasks; ${inFlight} still running. A restart or --undo ends the drain`
+      : `${id} receives tasks again`,
+  );
 }

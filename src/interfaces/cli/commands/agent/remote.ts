@@ -10,17 +10,12 @@ import { remote } from '../../../../integrations/a2a/remote.js';
 import { readAmounts } from '../../input/budget-options.js';
 import { readName } from '../../input/option-values.js';
 import { type Output, paint } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { liveConfig } from '../../runtime/connections.js';
-import { exitOnInterrupt, listenForInterrupt, untilInterrupted } from '../../runtime/end-signals.js';
-import { retryWhileUnreachable } from '../../runtime/retry-while-unreachable.js';
+import { exitCodeAfterStop, listenForInterrupt, untilInterrupted } from '../../runtime/end-signals.js';
+import { startWhenReachable } from '../../runtime/retry-while-unreachable.js';
 
-export async function agentRemote(
-  output: Output,
-  [url]: readonly (string | undefined)[],
-  options: Options,
-): Promise<number> {
+export async function agentRemote(output: Output, [url]: Args, options: Options): Promise<number> {
   output.belongsToLog();
   const as = readName(text(options, 'as') ?? '', '--as');
   // Copies of the command must not replace each other.
@@ -36,16 +31,9 @@ export async function agentRemote(
   );
   const bridge = agent(id, offers);
   const interruption = listenForInterrupt();
-  const running = await exitOnInterrupt(
-    interruption,
-    retryWhileUnreachable(
-      () => bridge.start({ signals: false }),
-      (line) => output.note(line),
-    ),
-    () => undefined,
-  );
+  const running = await startWhenReachable(output, interruption, () => bridge.start({ signals: false }));
   output.result({ agent: id, capability: as }, () => `${paint.bold(id)} offers ${as}${output.stopHint}`);
   if ((await Promise.race([untilInterrupted(interruption), running.ended])) === 'replaced') throw AgentReplaced(id);
   await running.stop();
-  return interruption.signal.reason === 'SIGINT' ? EXITS.interrupted.code : EXITS.ok.code;
+  return exitCodeAfterStop(interruption);
 }

@@ -9,21 +9,17 @@ import { MusterError } from '../../../../base/errors/muster-error.js';
 import type { ChildMessage, ParentMessage, StartedAgent } from '../../agent-process.js';
 import { readName } from '../../input/option-values.js';
 import { type Output, paint } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
-import { exitOnInterrupt, listenForInterrupt, untilInterrupted } from '../../runtime/end-signals.js';
-import { checkServers, retryWhileUnreachable, waitsToStart } from '../../runtime/retry-while-unreachable.js';
+import { exitCodeAfterStop, listenForInterrupt, untilInterrupted } from '../../runtime/end-signals.js';
+import { checkServers, startWhenReachable, waitsToStart } from '../../runtime/retry-while-unreachable.js';
 import { exitedWhileLoading, FILE_NOT_RUN } from './file-not-run.js';
 import { findFile } from './find-file.js';
 import { IMPORTS_FD, type ImportReport } from './report-imports.js';
 import { typescriptFlags } from './typescript-flags.js';
 import { type Imports, Watch } from './watch.js';
 
-export async function agentRun(
-  output: Output,
-  [word]: readonly (string | undefined)[],
-  options: Options,
-): Promise<number> {
+export async function agentRun(output: Output, [word]: Args, options: Options): Promise<number> {
   output.belongsToLog();
   const file = findFile(word ?? '');
   const id = text(options, 'id');
@@ -31,12 +27,7 @@ export async function agentRun(
   const flags = typescriptFlags(file);
   const interruption = listenForInterrupt();
   // The child process waits instead, since it serves the probes.
-  if (!waitsToStart())
-    await exitOnInterrupt(
-      interruption,
-      retryWhileUnreachable(checkServers, (line) => output.note(line)),
-      () => undefined,
-    );
+  if (!waitsToStart()) await startWhenReachable(output, interruption, checkServers);
   const isWatching = options.watch === true;
   const load = (): AgentProcess => new AgentProcess(file, id, flags, isWatching);
   const runner = new Runner(load, output);
@@ -52,7 +43,7 @@ export async function agentRun(
     output.note('Stopping: waiting for running tasks. Tasks that take too long are released to other agents.');
   await runner.stop();
   if (!isRequested) return EXITS.failed.code;
-  return interruption.signal.reason === 'SIGINT' ? EXITS.interrupted.code : EXITS.ok.code;
+  return exitCodeAfterStop(interruption);
 }
 
 /** Manages the child process that runs the agents, and replaces it when the file changes. */

@@ -1,36 +1,22 @@
 // `muster api`: runs the HTTP API in this process, until Ctrl-C.
 
-import { InvalidInput } from '../../../../base/errors/errors.js';
 import { serveApi } from '../../../api/serve.js';
-import { quote } from '../../input/option-values.js';
+import { readPort } from '../../input/option-values.js';
 import { dashboardUrl } from '../../output/dashboard-address.js';
 import type { Output } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
+import { type Args, type Options, optional, text } from '../../program/command.js';
 import { liveConfig } from '../../runtime/connections.js';
-import { exitOnInterrupt, listenForInterrupt, untilInterrupted } from '../../runtime/end-signals.js';
-import { retryWhileUnreachable } from '../../runtime/retry-while-unreachable.js';
+import { exitCodeAfterStop, listenForInterrupt, untilInterrupted } from '../../runtime/end-signals.js';
+import { startWhenReachable } from '../../runtime/retry-while-unreachable.js';
 
-export async function api(output: Output, _words: readonly (string | undefined)[], options: Options): Promise<number> {
+export async function api(output: Output, _words: Args, options: Options): Promise<number> {
   output.belongsToLog();
-  const [port, host] = [text(options, 'port'), text(options, 'host')];
-  if (port !== undefined && !(/^\d{1,5}$/.test(port) && Number(port) <= 65_535))
-    throw InvalidInput('--port', `${quote(port)} is not a port; use a number from 0 to 65535`);
+  const port = optional(options, 'port', readPort);
+  const host = text(options, 'host');
   const config = liveConfig();
   const interruption = listenForInterrupt();
-  const start = () =>
-    serveApi({
-      signals: false,
-      settings: {
-        MUSTER_API_PORT: port,
-        MUSTER_API_HOST: host,
-      },
-    });
-  const served = await exitOnInterrupt(
-    interruption,
-    retryWhileUnreachable(start, (line) => output.note(line)),
-    () => undefined,
-  );
+  const start = () => serveApi({ signals: false, settings: { MUSTER_API_PORT: port, MUSTER_API_HOST: host } });
+  const served = await startWhenReachable(output, interruption, start);
   const { url, instance } = served;
   const page = dashboardUrl(url);
   const at = output.address(url, host ?? config.MUSTER_API_HOST);
@@ -41,5 +27,5 @@ export async function api(output: Output, _words: readonly (string | undefined)[
   );
   await untilInterrupted(interruption);
   await served.stop();
-  return interruption.signal.reason === 'SIGINT' ? EXITS.interrupted.code : EXITS.ok.code;
+  return exitCodeAfterStop(interruption);
 }

@@ -10,16 +10,14 @@ import { listDecisions } from '../../../operations/approvals.js';
 import { listWaitingApprovals } from '../../../operations/tasks.js';
 import { readCount, readTenant } from '../../input/option-values.js';
 import { namedTable } from '../../output/named-table.js';
-import type { Output } from '../../output/output.js';
-import { table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
+import { type Output, table } from '../../output/output.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { withStores } from '../../runtime/connections.js';
 import { collectPages } from '../../runtime/pages.js';
 
 const MAX_LIMIT = 1000;
 
-export async function approvals(output: Output, _words: readonly unknown[], options: Options): Promise<number> {
+export async function approvals(output: Output, _words: Args, options: Options): Promise<void> {
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', MAX_LIMIT);
   const tenant = readTenant(text(options, 'tenant'));
   if (options.history === true) return history(output, limit, tenant);
@@ -44,13 +42,12 @@ export async function approvals(output: Output, _words: readonly unknown[], opti
       return lines.length === 0 ? 'No tasks are awaiting approval.' : lines.slice(1);
     });
     if (hasMore) noteMore(output, limit);
-    return EXITS.ok.code;
   });
 }
 
-function history(output: Output, limit: number, tenant: string | undefined): Promise<number> {
+function history(output: Output, limit: number, tenant: string | undefined): Promise<void> {
   return withStores(async (stores) => {
-    const { items, hasMore } = await collectPages(limit, (at) => listDecisions.run(stores, { ...at, tenant }));
+    const { items, next } = await collectPages(limit, (at) => listDecisions.run(stores, { ...at, tenant }));
     output.redactedResult({ items }, ({ items }) =>
       items.length === 0
         ? 'The journal has no decisions.'
@@ -66,8 +63,7 @@ function history(output: Output, limit: number, tenant: string | undefined): Pro
             ]),
           ),
     );
-    if (hasMore) noteMore(output, limit);
-    return EXITS.ok.code;
+    if (next !== undefined) noteMore(output, limit);
   });
 }
 

@@ -9,10 +9,10 @@ import { MusterError } from '../../../../base/errors/muster-error.js';
 import { validate } from '../../../../base/validation/validate.js';
 import { rootOptions } from '../../../../core/tasks/client.js';
 import type { TaskOutcome } from '../../../../core/tasks/contract.js';
-import { readDuration } from '../../input/option-values.js';
+import { asInteger, readDuration } from '../../input/option-values.js';
 import { readRootOptions } from '../../input/root-options.js';
 import { type Output, painted } from '../../output/output.js';
-import { type Action, type Options, text } from '../../program/command.js';
+import { type Action, type Options, optional, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withStartingClient } from '../../runtime/starting.js';
 import { withTimeout } from '../../runtime/wait-for-result.js';
@@ -41,11 +41,10 @@ export const ask: Action = async (output, [request], options) => {
 type Start = (client: Client) => Promise<string>;
 
 function submitting(request: string | undefined, options: Options): Start {
-  const replans = text(options, 'maxReplans');
   const given = {
     request,
     capabilities: options.capability,
-    max_replans: replans === undefined || !/^\d+$/.test(replans) ? replans : Number(replans),
+    max_replans: optional(options, 'maxReplans', asInteger),
     dry_run: options.dryRun,
   };
   const input = validate(planRequest, given, 'The request');

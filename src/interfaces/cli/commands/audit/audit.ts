@@ -16,7 +16,7 @@ import {
 } from '../../../../modules/views/audit/run.js';
 import { readTaskId } from '../../input/option-values.js';
 import { type Output, paint, pairs } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, optional } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withClient } from '../../runtime/connections.js';
 
@@ -29,9 +29,8 @@ const STEPS = {
 /** Progress is updated every this many tasks. */
 const PROGRESS_TASKS = 2000;
 
-export async function audit(output: Output, _: readonly unknown[], options: Options): Promise<number> {
-  const given = text(options, 'run');
-  const run = given === undefined ? undefined : readTaskId(given).split('.')[0]!;
+export async function audit(output: Output, _: Args, options: Options): Promise<number> {
+  const run = optional(options, 'run', readTaskId)?.split('.')[0];
   const repair = options.repair === true;
   return withClient(async ({ instance }) => {
     if (run !== undefined && (await instance.ports.tasks.findRun(run)) === undefined) throw TaskNotFound(run);

@@ -7,14 +7,14 @@ import { readJson } from '../../../../base/json/parse.js';
 import { type Head, readPlace } from '../../../../core/journal/chain.js';
 import { chunksOf } from '../../input/option-values.js';
 import { type Output, paint, progressBar } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withRedis } from '../../runtime/connections.js';
 
 /** Far larger than any journal entry. */
 const MAX_LINE_BYTES = 16_777_216;
 
-export async function auditVerify(output: Output, _: readonly unknown[], options: Options): Promise<number> {
+export async function auditVerify(output: Output, _: Args, options: Options): Promise<number> {
   const file = text(options, 'anchor');
   const anchors = file === undefined ? [] : await anchorsIn(file);
   return withRedis(async ({ journal }) => {

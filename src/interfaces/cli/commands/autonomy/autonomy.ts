@@ -3,13 +3,13 @@ import type { Autonomy, AutonomySeries } from '../../../../modules/automation/au
 import { showAutonomy } from '../../../operations/autonomy.js';
 import { checked } from '../../../operations/operation.js';
 import { type Output, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
-import { withStores } from '../../runtime/connections.js';
+import { type Args, type Options, text } from '../../program/command.js';
+import { invoke } from '../../runtime/caller.js';
 
-export async function autonomy(output: Output, _words: unknown, options: Options): Promise<void> {
+export async function autonomy(output: Output, _words: Args, options: Options): Promise<void> {
   const days = text(options, 'days');
   const given = checked(showAutonomy, days === undefined ? {} : { days }, 'The input');
-  const seen = await withStores((stores) => showAutonomy.run(stores, given));
+  const seen = await invoke(showAutonomy, given);
   output.result(seen, () => linesOf(seen));
 }
 

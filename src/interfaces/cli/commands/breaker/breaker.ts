@@ -12,8 +12,8 @@ import { closeBreaker, openBreaker } from '../../../operations/breakers.js';
 import { perform } from '../../../operations/operation.js';
 import { readAs, readDuration } from '../../input/option-values.js';
 import { type Output, painted, pairs, table } from '../../output/output.js';
-import { type Args, type Options, text } from '../../program/command.js';
-import { cliCaller } from '../../runtime/caller.js';
+import { type Args, type Options, optional, text } from '../../program/command.js';
+import { cliCaller, invoke } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 
 const MAX_REASON = 500;
@@ -62,19 +62,21 @@ export async function breakerShow(output: Output, [word]: Args): Promise<void> {
     if (found?.state === undefined) throw BreakerNotFound(name);
     const { state, now } = found;
     const { windowMs, volume, percent, openMs, maxOpenMs } = state.rules;
-    const span = (ms: number): string => formatDuration(ms);
     output.result(toBreaker(found), () =>
       pairs([
         ['breaker', name],
         ['scope', scopeOf(name)],
-        ['state', `${painted(state.state)} for ${span(Math.max(0, now - state.since))}`],
+        ['state', `${painted(state.state)} for ${formatDuration(Math.max(0, now - state.since))}`],
         ['next probe', state.state === 'closed' ? undefined : nextOf(state, now)],
         ['opened', `${state.trips} in a row`],
         ['by', state.by],
         ['reason', state.reason],
         ['last error', state.error === undefined ? undefined : describeError(state.error)],
-        ['opens at', `${percent} % failures of at least ${volume} calls in ${span(windowMs)}`],
-        ['stays open', `${span(openMs)}, doubling with each consecutive trip up to ${span(maxOpenMs)}`],
+        ['opens at', `${percent} % failures of at least ${volume} calls in ${formatDuration(windowMs)}`],
+        [
+          'stays open',
+          `${formatDuration(openMs)}, doubling with each consecutive trip up to ${formatDuration(maxOpenMs)}`,
+        ],
       ]),
     );
   });
@@ -83,14 +85,11 @@ export async function breakerShow(output: Output, [word]: Args): Promise<void> {
 export async function breakerOpen(output: Output, [word]: Args, options: Options): Promise<void> {
   const name = readAs(breakerName, word ?? '', 'The breaker');
   const reason = reasonOf(options);
-  const during = text(options, 'for');
-  const forMs = during === undefined ? undefined : Math.round(readDuration(during, '--for'));
-  return withClient(async (client) => {
-    const given = { breaker: name, reason, for_seconds: forMs === undefined ? undefined : forMs / 1000 };
-    const answer = await perform(openBreaker, cliCaller(client), given);
-    const until = forMs === undefined ? `until 'muster breaker close ${name}'` : `for ${formatDuration(forMs)}`;
-    output.result(answer, () => `'${name}' is open ${until}: calls are blocked`);
-  });
+  const forMs = optional(options, 'for', (typed, flag) => Math.round(readDuration(typed, flag)));
+  const given = { breaker: name, reason, for_seconds: forMs === undefined ? undefined : forMs / 1000 };
+  const answer = await invoke(openBreaker, given);
+  const until = forMs === undefined ? `until 'muster breaker close ${name}'` : `for ${formatDuration(forMs)}`;
+  output.result(answer, () => `'${name}' is open ${until}: calls are blocked`);
 }
 
 export async function breakerClose(output: Output, [word]: Args, options: Options): Promise<void> {

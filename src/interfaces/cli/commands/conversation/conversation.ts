@@ -1,12 +1,11 @@
 // `muster conversation list|show|delete`.
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { deleteConversation, listConversations, showConversation } from '../../../operations/conversations.js';
-import { checked, perform } from '../../../operations/operation.js';
-import { ask } from '../../input/ask.js';
+import { checked } from '../../../operations/operation.js';
+import { requireYes } from '../../input/ask.js';
 import { type Output, table } from '../../output/output.js';
 import { type Args, type Options, text } from '../../program/command.js';
-import { cliCaller } from '../../runtime/caller.js';
-import { withClient } from '../../runtime/connections.js';
+import { invoke } from '../../runtime/caller.js';
 import { transcriptLines } from './transcript.js';
 
 const picked = (options: Options, ...names: string[]) =>
@@ -14,49 +13,42 @@ const picked = (options: Options, ...names: string[]) =>
 
 export async function conversationList(output: Output, _: Args, options: Options): Promise<void> {
   const given = checked(listConversations, picked(options, 'chat', 'tenant', 'owner', 'cursor', 'limit'), 'The query');
-  return withClient(async (client) => {
-    const page = await perform(listConversations, cliCaller(client), given);
-    output.redactedResult(page, ({ items }) =>
-      items.length === 0
-        ? 'No conversations.'
-        : table(
-            ['conversation', 'chat', 'tenant', 'owner', 'turns', 'updated', 'title'],
-            items.map(({ id, chat, tenant = '-', owner, turns, updated_at, title }) => [
-              id,
-              chat,
-              tenant,
-              owner,
-              String(turns),
-              updated_at,
-              title.replace(/\s+/g, ' '),
-            ]),
-          ),
-    );
-    if (page.next !== undefined && !output.json) output.note(`There are more: --cursor ${page.next}`);
-  });
+  const page = await invoke(listConversations, given);
+  output.redactedResult(page, ({ items }) =>
+    items.length === 0
+      ? 'No conversations.'
+      : table(
+          ['conversation', 'chat', 'tenant', 'owner', 'turns', 'updated', 'title'],
+          items.map(({ id, chat, tenant = '-', owner, turns, updated_at, title }) => [
+            id,
+            chat,
+            tenant,
+            owner,
+            String(turns),
+            updated_at,
+            title.replace(/\s+/g, ' '),
+          ]),
+        ),
+  );
+  if (page.next !== undefined && !output.json) output.note(`There are more: --cursor ${page.next}`);
 }
 
 export async function conversationShow(output: Output, [id]: Args, options: Options): Promise<void> {
   const given = checked(showConversation, { id, ...picked(options, 'before', 'limit') }, 'The query');
-  return withClient(async (client) => {
-    const transcript = await perform(showConversation, cliCaller(client), given);
-    output.redactedResult(transcript, transcriptLines);
-    const first = transcript.items[0]?.number ?? 1;
-    if (first > 1 && !output.json) output.note(`There are earlier turns: --before ${first}`);
-  });
+  const transcript = await invoke(showConversation, given);
+  output.redactedResult(transcript, transcriptLines);
+  const first = transcript.items[0]?.number ?? 1;
+  if (first > 1 && !output.json) output.note(`There are earlier turns: --before ${first}`);
 }
 
 export async function conversationDelete(output: Output, [id]: Args, options: Options): Promise<void> {
   const given = checked(deleteConversation, { id }, 'The conversation');
   if (options.yes !== true) await confirm(given.id);
-  return withClient(async (client) => {
-    await perform(deleteConversation, cliCaller(client), given);
-    output.result({ id, deleted: true }, () => `${id} deleted`);
-  });
+  await invoke(deleteConversation, given);
+  output.result({ id, deleted: true }, () => `${id} deleted`);
 }
 
 async function confirm(id: string): Promise<void> {
   if (process.stdin.isTTY !== true) throw InvalidInput('The deletion', 'it cannot be undone; confirm it with --yes');
-  if (!/^y(es)?$/i.test(await ask(`This stops conversation '${id}' and permanently deletes it. Continue? [y/N] `)))
-    throw InvalidInput('The confirmation', "it is not 'y', so nothing was deleted");
+  await requireYes(`This stops conversation '${id}' and permanently deletes it. Continue?`, 'deleted');
 }

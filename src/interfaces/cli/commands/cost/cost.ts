@@ -9,15 +9,15 @@ import { showCosts } from '../../../operations/costs.js';
 import { checked } from '../../../operations/operation.js';
 import { readDuration } from '../../input/option-values.js';
 import { type Output, paint, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
-import { withStores } from '../../runtime/connections.js';
+import { type Args, type Options, text } from '../../program/command.js';
+import { invoke } from '../../runtime/caller.js';
 
-export async function cost(output: Output, _words: unknown, options: Options): Promise<void> {
+export async function cost(output: Output, _words: Args, options: Options): Promise<void> {
   const { by, root, label, tenant, limit } = options;
   const typed = { by, root, label, tenant, limit, from: readDay(options, 'from'), to: readDay(options, 'to') };
   // Validate before connecting, so that invalid options fail immediately.
   const query = checked(showCosts, typed, 'The input');
-  const report = await withStores((stores) => showCosts.run(stores, query));
+  const report = await invoke(showCosts, query);
   output.result(report, () => linesOf(report));
   if (report.uncertain !== undefined) {
     output.note(

@@ -21,7 +21,7 @@ import { Holds } from '../../../../modules/views/why/replay-holds.js';
 import { chunksOf, readCount, readDuration, readName } from '../../input/option-values.js';
 import { openForWriting } from '../../output/file.js';
 import { type Output, paint, printableJson, progressBar, write } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Options, optional, text } from '../../program/command.js';
 import { EXITS, exitOfCode } from '../../program/exits.js';
 import { withClient } from '../../runtime/connections.js';
 import { listenForInterrupt } from '../../runtime/end-signals.js';
@@ -33,12 +33,10 @@ export const MAX_SHOWN = 20;
 /** An export updates its progress every this many dead letters. */
 const PROGRESS_LETTERS = 100;
 const idsOf = ([ids]: Args): readonly string[] => (Array.isArray(ids) ? ids : []);
+const readNumber = (typed: string, flag: string): number => readCount(typed, flag, MAX_COUNT);
 
 export function pacingOf(options: Options): Pick<ReplayOptions, 'limit' | 'rate' | 'canary' | 'canaryTimeoutMs'> {
-  const number = (option: string): number | undefined => {
-    const given = text(options, option);
-    return given === undefined ? undefined : readCount(given, `--${option}`, MAX_COUNT);
-  };
+  const number = (option: string) => optional(options, option, readNumber);
   const timeout = text(options, 'canaryTimeout');
   return {
     limit: number('limit'),
@@ -170,8 +168,7 @@ export function replayText(report: ReplayReport): string[] {
 
 export async function dlqDiscard(output: Output, words: Args, options: Options): Promise<number> {
   const reason = text(options, 'because') ?? '';
-  const given = text(options, 'limit');
-  const limit = given === undefined ? undefined : readCount(given, '--limit', MAX_COUNT);
+  const limit = optional(options, 'limit', readNumber);
   return withClient(async ({ instance }) => {
     const deadLetters = await DeadLetters.of(instance);
     const filter = requireFilter(filterOf(idsOf(words), options, instance.ports.clock.now()), options, 'The discard');

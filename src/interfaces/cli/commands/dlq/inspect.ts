@@ -1,8 +1,7 @@
 // `muster dlq list|groups|stats|show`: shows dead letters. Changes nothing.
 
 import { describeError } from '../../../../base/errors/describe.js';
-import type { ErrorRecord } from '../../../../base/errors/record.js';
-import { propertyOf } from '../../../../base/errors/record.js';
+import { type ErrorRecord, propertyOf } from '../../../../base/errors/record.js';
 import { indentedJson } from '../../../../base/json/parse.js';
 import { redactBody, redactPayload } from '../../../../base/telemetry/redact.js';
 import { formatDuration } from '../../../../base/time/duration.js';
@@ -14,6 +13,7 @@ import { resolveSourceId } from '../../../../core/tasks/source-id.js';
 import { type DeadLetter, DeadLetters, type LetterGroup } from '../../../../modules/dead-letters/dead-letters.js';
 import type { Notice } from '../../../../modules/dead-letters/notice.js';
 import { editCommand, needsEdit } from '../../../../modules/dead-letters/rules/advice.js';
+import type { LetterFilter } from '../../../../modules/dead-letters/rules/filter.js';
 import { capabilitiesOf } from '../../../../modules/dead-letters/rules/groups.js';
 import type { Judged } from '../../../../modules/dead-letters/superseded.js';
 import { withPaths } from '../../../../modules/views/tree/paths.js';
@@ -23,13 +23,12 @@ import { lastLinesText } from '../../output/log-lines.js';
 import { namedTable } from '../../output/named-table.js';
 import { columns, type Output, paint, pairs, table } from '../../output/output.js';
 import { type Args, type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
 import { withClient } from '../../runtime/connections.js';
 import { filterOf, warnIfIncomplete } from './options.js';
 
 const MAX_MESSAGES = 5;
 
-export async function dlqList(output: Output, _: Args, options: Options): Promise<number> {
+export async function dlqList(output: Output, _: Args, options: Options): Promise<void> {
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', 100_000);
   return withLetters(output, options, async (deadLetters, filter, now, tasks) => {
     const found = await deadLetters.newest(filter, limit + 1);
@@ -55,11 +54,10 @@ export async function dlqList(output: Output, _: Args, options: Options): Promis
         ...(rest > 0 ? [`... and ${rest} more: show them with --limit, or group them with 'muster dlq groups'`] : []),
       ];
     });
-    return EXITS.ok.code;
   });
 }
 
-export async function dlqGroups(output: Output, _: Args, options: Options): Promise<number> {
+export async function dlqGroups(output: Output, _: Args, options: Options): Promise<void> {
   return withLetters(output, options, async (deadLetters, filter, now) => {
     const groups = await deadLetters.groups(filter);
     const remedies = new Map<string, string | undefined>();
@@ -72,7 +70,6 @@ export async function dlqGroups(output: Output, _: Args, options: Options): Prom
         ? 'No dead letters.'
         : groups.flatMap((group) => groupText(group, now, remedies.get(group.fingerprint))),
     );
-    return EXITS.ok.code;
   });
 }
 
@@ -114,7 +111,7 @@ function groupText(group: LetterGroup, now: number, remedy: string | undefined):
 /** The input was rejected, so replaying it unchanged would probably fail again. */
 const isInputError = (reason: string): boolean => reason === 'invalid_input' || reason === 'malformed';
 
-export async function dlqStats(output: Output, _: Args, options: Options): Promise<number> {
+export async function dlqStats(output: Output, _: Args, options: Options): Promise<void> {
   return withLetters(output, options, async (deadLetters, filter, now) => {
     const stats = await deadLetters.stats(filter);
     output.result(stats, () => {
@@ -137,7 +134,6 @@ export async function dlqStats(output: Output, _: Args, options: Options): Promi
             ]),
       ];
     });
-    return EXITS.ok.code;
   });
 }
 
@@ -240,19 +236,13 @@ function showText(
 async function withLetters(
   output: Output,
   options: Options,
-  work: (
-    deadLetters: DeadLetters,
-    filter: ReturnType<typeof filterOf>,
-    now: number,
-    tasks: TaskLookup,
-  ) => Promise<number>,
-): Promise<number> {
+  work: (deadLetters: DeadLetters, filter: LetterFilter, now: number, tasks: TaskLookup) => Promise<void>,
+): Promise<void> {
   return withClient(async ({ instance }) => {
     const now = instance.ports.clock.now();
     const deadLetters = await DeadLetters.of(instance);
-    const exit = await work(deadLetters, filterOf([], options, now), now, instance.ports.tasks);
+    await work(deadLetters, filterOf([], options, now), now, instance.ports.tasks);
     warnIfIncomplete(output, deadLetters);
-    return exit;
   });
 }
 

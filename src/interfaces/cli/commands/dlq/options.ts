@@ -5,7 +5,7 @@ import { LETTER_REASONS } from '../../../../core/queue/dead-letters/contract.js'
 import type { LetterFilter } from '../../../../modules/dead-letters/rules/filter.js';
 import { quote, readCount, readDuration, readName, readTaskId, readTenant } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
-import { type Command, type Options, text } from '../../program/command.js';
+import { type Command, type Options, optional, text } from '../../program/command.js';
 
 export function withFilterOptions(command: Command): Command {
   return command
@@ -33,27 +33,23 @@ export function filterOf(words: readonly (string | undefined)[], options: Option
   const ids = words.filter((word) => word !== undefined);
   const given: Record<string, unknown> = {
     ids: ids.length === 0 ? undefined : ids,
-    capability: read('capability', (value) => readName(value, '--capability')),
+    capability: optional(options, 'capability', readName),
     subscription: text(options, 'subscription'),
-    tenant: read('tenant', readTenant),
-    reason: read('reason', readReason),
-    fingerprint: read('fingerprint', readFingerprint),
-    since: read('since', (value) => moment(value, '--since')),
-    until: read('until', (value) => moment(value, '--until')),
-    attempts: read('attempts', (value) => readCount(value, '--attempts', 1000)),
+    tenant: optional(options, 'tenant', readTenant),
+    reason: optional(options, 'reason', readReason),
+    fingerprint: optional(options, 'fingerprint', readFingerprint),
+    since: optional(options, 'since', moment),
+    until: optional(options, 'until', moment),
+    attempts: optional(options, 'attempts', (value) => readCount(value, '--attempts', 1000)),
     text: text(options, 'text'),
-    task: read('task', readTaskId),
-    run: read('run', (value) => readTaskId(value).split('.', 1)[0]!),
+    task: optional(options, 'task', readTaskId),
+    run: optional(options, 'run', (value) => readTaskId(value).split('.', 1)[0]!),
     agent: text(options, 'agent'),
     version: text(options, 'agentVersion'),
     unreadable: options.unreadable === true ? true : undefined,
   };
   return Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
 
-  function read<T>(option: string, reading: (value: string) => T): T | undefined {
-    const value = text(options, option);
-    return value === undefined ? undefined : reading(value);
-  }
   function moment(value: string, option: string): number {
     if (/^\d{4}-/.test(value)) {
       const at = Date.parse(value);

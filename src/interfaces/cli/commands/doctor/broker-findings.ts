@@ -108,31 +108,32 @@ function users({ prefix, users: all, rights, topics }: BrokerSettings): Finding[
     const who = list(some.map(({ user }) => `'${user}'`));
     found.push({ check: 'permissions', level: 'warning', cause: `${who} may ${may}`, effect, next: apply });
   };
-  const may = (pattern: string, name: string): boolean => matches(pattern, name);
   add(
-    agents.filter(({ write }) => may(write, DEFAULT_EXCHANGE)),
+    agents.filter(({ write }) => matches(write, DEFAULT_EXCHANGE)),
     'publish to the default exchange',
     'it can put messages into any queue, whatever its other permissions are',
   );
   add(
-    agents.filter(({ read }) => may(read, `${prefix}.agent`)),
+    agents.filter(({ read }) => matches(read, `${prefix}.agent`)),
     `bind to ${prefix}.agent`,
     'it can get copies of tasks that are assigned to other agents',
   );
   add(
-    agents.filter(({ read }) => may(read, `${prefix}.broadcast`)),
+    agents.filter(({ read }) => matches(read, `${prefix}.broadcast`)),
     `bind to ${prefix}.broadcast`,
     'through such a binding it can publish with any routing key to an exchange that it may write to',
   );
   add(
-    agents.filter(({ configure }) => may(configure, `${prefix}.task.any.p0`) || may(configure, `${prefix}.task`)),
+    agents.filter(
+      ({ configure }) => matches(configure, `${prefix}.task.any.p0`) || matches(configure, `${prefix}.task`),
+    ),
     'declare and delete shared exchanges and queues',
     'it can delete queues together with their tasks',
   );
   add(
     agents.filter(
       ({ user, write }) =>
-        may(write, `${prefix}.task`) &&
+        matches(write, `${prefix}.task`) &&
         !topics.some((right) => right.user === user && right.exchange === `${prefix}.task`),
     ),
     'publish with any routing key, since it has no topic permissions',

@@ -30,7 +30,7 @@ import { readProblems } from '../../../../modules/views/overview/problems.js';
 import type { ServerProblem } from '../../../../modules/views/overview/server-rules.js';
 import { readRosterFile } from '../../input/roster-file.js';
 import type { Output } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { checkBroker, checkStore, readPartitions } from '../../runtime/connections.js';
 import { inspectBlobs } from './blobs.js';
 import { brokerTrial } from './broker-trial.js';
@@ -65,7 +65,7 @@ const NODES_UNCHECKED = notChecked(
   "run 'muster access apply --redis', or check the nodes at your provider",
 );
 
-export async function doctor(output: Output, _words: readonly unknown[], options: Options): Promise<number> {
+export async function doctor(output: Output, _words: Args, options: Options): Promise<number> {
   const config = loadConfig();
   const file = text(options, 'agents');
   const planned = file === undefined ? [] : readRosterFile(file).content.agents;
@@ -93,12 +93,7 @@ export async function doctor(output: Output, _words: readonly unknown[], options
   report.add(...traceFindings(config), ...applicationFindings(process.cwd()));
   const result = report.result();
   const { status, findings, unchecked } = result;
-  const document = {
-    status,
-    findings,
-    unchecked,
-  };
-  output.result(document, () => reportText(result));
+  output.result({ status, findings, unchecked }, () => reportText(result));
   return exitCodeOf(result);
 }
 
@@ -173,11 +168,7 @@ function settingsFinding(config: ReturnType<typeof loadConfig>): Finding {
   }
   const from = config.source === 'file' ? config.file : 'the environment';
   const node = `Node ${process.versions.node}`;
-  return {
-    check: 'settings',
-    level: 'ok',
-    cause: `from ${from}, prefix '${config.MUSTER_PREFIX}', ${node}`,
-  };
+  return { check: 'settings', level: 'ok', cause: `from ${from}, prefix '${config.MUSTER_PREFIX}', ${node}` };
 }
 
 interface Negotiated {

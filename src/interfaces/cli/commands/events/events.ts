@@ -8,7 +8,7 @@ import { FeedReader } from '../../../../core/messaging/events/reader.js';
 import { feedSelector } from '../../../../modules/views/tree/feed-selector.js';
 import { readAs, readCount, readTaskId } from '../../input/option-values.js';
 import { type Output, paint } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, optional, text } from '../../program/command.js';
 import { withClient } from '../../runtime/connections.js';
 
 type Shown = Readonly<Record<string, unknown>>;
@@ -17,9 +17,8 @@ interface Filter {
   readonly root: string | undefined;
 }
 
-export async function events(output: Output, [word]: readonly (string | undefined)[], options: Options): Promise<void> {
-  const root = text(options, 'root');
-  const filter = { pattern: word ?? '#', root: root === undefined ? undefined : readTaskId(root) };
+export async function events(output: Output, [word]: Args, options: Options): Promise<void> {
+  const filter = { pattern: word ?? '#', root: optional(options, 'root', readTaskId) };
   const given = text(options, 'count');
   const max = given === undefined ? Number.POSITIVE_INFINITY : readCount(given, '--count', 1_000_000_000);
   const after = text(options, 'after');

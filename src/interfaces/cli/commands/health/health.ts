@@ -5,13 +5,13 @@ import { InvalidInput } from '../../../../base/errors/errors.js';
 import { loadConfig } from '../../../../base/process/config.js';
 import { quote, readDuration } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 
 /** Below the usual probe timeout in Compose or Kubernetes, so that this command can still print the reason. */
 const DEFAULT_TIMEOUT = '3s';
 
-export async function health(output: Output, _words: readonly unknown[], options: Options): Promise<number> {
+export async function health(output: Output, _words: Args, options: Options): Promise<number> {
   const path = options.ready === true ? '/readyz' : '/healthz';
   const url = new URL(path, addressOf(text(options, 'url')));
   const timeoutMs = readDuration(text(options, 'timeout') ?? DEFAULT_TIMEOUT, '--timeout');

@@ -7,7 +7,7 @@ import { ENTRY_SOURCES, type JournalEntry, type JournalFilter } from '../../../.
 import { labelsText, readLabels } from '../../../../core/queue/task/labels.js';
 import { readCount, readPastTime } from '../../input/option-values.js';
 import { type Output, paint, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, optional, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withRedis } from '../../runtime/connections.js';
 import { listenForInterrupt } from '../../runtime/end-signals.js';
@@ -15,7 +15,7 @@ import { listenForInterrupt } from '../../runtime/end-signals.js';
 /** The polling interval of --follow. */
 const POLL_MS = 500;
 
-export async function journal(output: Output, _: readonly unknown[], options: Options): Promise<number> {
+export async function journal(output: Output, _: Args, options: Options): Promise<number> {
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', 100_000);
   const filter = filterOf(options);
   return withRedis(async ({ journal: store }) => {
@@ -48,17 +48,14 @@ function filterOf(options: Options): JournalFilter {
   const given = text(options, 'of') ?? 'operators';
   const of = ENTRY_SOURCES.find((source) => source === given);
   if (of === undefined) throw InvalidInput('--of', `'${given}' is not valid; use one of ${ENTRY_SOURCES.join(', ')}`);
-  const msOf = (option: string): number | undefined => {
-    const time = text(options, option);
-    return time === undefined ? undefined : readPastTime(time, `--${option}`, Date.now()).getTime();
-  };
+  const readTime = (typed: string, flag: string): number => readPastTime(typed, flag, Date.now()).getTime();
   return {
     actor: text(options, 'actor'),
     action: text(options, 'action'),
     object: text(options, 'object'),
     of,
-    since: msOf('since'),
-    until: msOf('until'),
+    since: optional(options, 'since', readTime),
+    until: optional(options, 'until', readTime),
     tenant: text(options, 'tenant'),
     labels: readLabels(options.label as string[] | undefined),
   };

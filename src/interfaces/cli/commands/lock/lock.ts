@@ -3,73 +3,65 @@
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import type { Lock } from '../../../../core/policies/locks/contract.js';
 import { freeLock, freeLocksOf, listLocks, showLock } from '../../../operations/locks.js';
-import { checked, perform } from '../../../operations/operation.js';
+import { checked } from '../../../operations/operation.js';
 import { type Output, paint, pairs, table } from '../../output/output.js';
 import { type Args, type Options, text } from '../../program/command.js';
-import { cliCaller } from '../../runtime/caller.js';
-import { withClient, withStores } from '../../runtime/connections.js';
+import { invoke } from '../../runtime/caller.js';
 
 export async function lockList(output: Output, _words: Args, options: Options): Promise<void> {
   const [type, agent, task, limit] = ['type', 'agent', 'task', 'limit'].map((name) => text(options, name));
   const filter = Object.entries({ resource_type: type, agent, task, limit }).filter(([, value]) => value !== undefined);
   const given = checked(listLocks, Object.fromEntries(filter), 'The filter');
-  return withStores(async (stores) => {
-    const { items, next } = await listLocks.run(stores, given);
-    output.result(items, () =>
-      items.length === 0
-        ? 'No locks are held.'
-        : table(
-            ['lock', 'mode', 'held by', 'since', 'waiting'],
-            items
-              .map((lock) => [lock.lock, lock.lock_mode, holdersOf(lock), lock.holders[0]?.since, lock.waiting])
-              .map((row) => row.map((cell) => String(cell ?? '-'))),
-          ),
-    );
-    if (next !== undefined && !output.json) output.note('There are more: raise --limit to list them.');
-  });
+  const { items, next } = await invoke(listLocks, given);
+  output.result(items, () =>
+    items.length === 0
+      ? 'No locks are held.'
+      : table(
+          ['lock', 'mode', 'held by', 'since', 'waiting'],
+          items
+            .map((lock) => [lock.lock, lock.lock_mode, holdersOf(lock), lock.holders[0]?.since, lock.waiting])
+            .map((row) => row.map((cell) => String(cell ?? '-'))),
+        ),
+  );
+  if (next !== undefined && !output.json) output.note('There are more: raise --limit to list them.');
 }
 
 export async function lockShow(output: Output, [name]: Args): Promise<void> {
   const given = checked(showLock, { lock: name }, 'The lock');
-  return withStores(async (stores) => {
-    const lock = await showLock.run(stores, given);
-    output.result(lock, () => [
-      ...pairs([
-        ['lock', paint.bold(lock.lock)],
-        ['mode', lock.lock_mode],
-        ['waiting', String(lock.waiting)],
-      ]),
-      ...table(
-        ['', 'instance', 'task', 'mode', 'since', 'token', 'expires'],
-        [
-          ...lock.holders.map((one) => [
-            'holder',
-            one.instance,
-            one.task ?? '-',
-            lock.lock_mode,
-            one.since,
-            String(one.token),
-            one.ends_at ?? '-',
-          ]),
-          ...lock.line.map((one) => ['waiter', one.instance, one.task ?? '-', one.lock_mode, one.since, '-', '-']),
-        ],
-      ),
-    ]);
-  });
+  const lock = await invoke(showLock, given);
+  output.result(lock, () => [
+    ...pairs([
+      ['lock', paint.bold(lock.lock)],
+      ['mode', lock.lock_mode],
+      ['waiting', String(lock.waiting)],
+    ]),
+    ...table(
+      ['', 'instance', 'task', 'mode', 'since', 'token', 'expires'],
+      [
+        ...lock.holders.map((one) => [
+          'holder',
+          one.instance,
+          one.task ?? '-',
+          lock.lock_mode,
+          one.since,
+          String(one.token),
+          one.ends_at ?? '-',
+        ]),
+        ...lock.line.map((one) => ['waiter', one.instance, one.task ?? '-', one.lock_mode, one.since, '-', '-']),
+      ],
+    ),
+  ]);
 }
 
 export async function lockFree(output: Output, [name]: Args, options: Options): Promise<void> {
   const [agent, task, reason] = ['agent', 'task', 'reason'].map((option) => text(options, option));
   if ([name, agent, task].filter((one) => one !== undefined).length !== 1)
     throw InvalidInput('The command', 'name a lock, or give --agent or --task');
-  const one = name === undefined ? undefined : checked(freeLock, { lock: name, reason }, 'The lock');
   const of = agent === undefined ? { task } : { agent };
-  const all = one === undefined ? checked(freeLocksOf, { ...of, reason }, 'The locks') : undefined;
-  return withClient(async (client) => {
-    const caller = cliCaller(client);
-    const freed = one === undefined ? await perform(freeLocksOf, caller, all!) : await perform(freeLock, caller, one);
-    output.result(freed, () => `freed ${freed.locks.join(', ')}`);
-  });
+  const freed = await (name === undefined
+    ? invoke(freeLocksOf, checked(freeLocksOf, { ...of, reason }, 'The locks'))
+    : invoke(freeLock, checked(freeLock, { lock: name, reason }, 'The lock')));
+  output.result(freed, () => `freed ${freed.locks.join(', ')}`);
 }
 
 function holdersOf({ holders }: Lock): string {

@@ -10,16 +10,15 @@ import { systemNames } from '../../../../base/time/clock.js';
 import { validate } from '../../../../base/validation/validate.js';
 import { idWithin } from '../../../../core/access/identity.js';
 import { serveMcp } from '../../../mcp/serve.js';
-import { quote } from '../../input/option-values.js';
+import { quote, readPort } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
+import { type Args, type Options, optional, text } from '../../program/command.js';
 import { liveConfig } from '../../runtime/connections.js';
-import { listenForInterrupt, untilInterrupted } from '../../runtime/end-signals.js';
+import { exitCodeAfterStop, listenForInterrupt, untilInterrupted } from '../../runtime/end-signals.js';
 
 const SPELLINGS = ['auto', 'dots', 'underscores'] as const;
 
-export async function mcp(output: Output, _words: readonly (string | undefined)[], options: Options): Promise<number> {
+export async function mcp(output: Output, _words: Args, options: Options): Promise<number> {
   const config = loadConfig(undefined, undefined, { allowsRedisOnly: true });
   const { AGENT_ID, SWARM_BACKEND: backend = 'redis', MUSTER_MCP_NAMES, MUSTER_MCP_OPERATIONS } = config;
   if (backend !== 'redis' && backend !== 'memory')
@@ -28,7 +27,7 @@ export async function mcp(output: Output, _words: readonly (string | undefined)[
     AGENT_ID === undefined
       ? idWithin(rosterLoginOf(config), `mcp-${systemNames.name(6)}`)
       : validate(agentName, AGENT_ID, 'AGENT_ID');
-  const port = portOf(options);
+  const port = optional(options, 'port', readPort);
   const spelling = text(options, 'names') ?? MUSTER_MCP_NAMES;
   const names = SPELLINGS.find((one) => one === spelling);
   if (names === undefined) throw InvalidInput('--names', `${quote(spelling)} is not one of ${SPELLINGS.join(', ')}`);
@@ -47,12 +46,5 @@ export async function mcp(output: Output, _words: readonly (string | undefined)[
   } finally {
     await client.close();
   }
-  return interruption.signal.reason === 'SIGINT' ? EXITS.interrupted.code : EXITS.ok.code;
-}
-
-function portOf(options: Options): number | undefined {
-  const port = text(options, 'port');
-  if (port === undefined) return undefined;
-  if (/^\d{1,5}$/.test(port) && Number(port) <= 65_535) return Number(port);
-  throw InvalidInput('--port', `${quote(port)} is not a port; use a number from 0 to 65535`);
+  return exitCodeAfterStop(interruption);
 }

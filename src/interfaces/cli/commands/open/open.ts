@@ -5,11 +5,11 @@ import { isCertificateRefused } from '../../../../base/net/unreachable.js';
 import { readTaskId } from '../../input/option-values.js';
 import { dashboardUrl, knownApi } from '../../output/dashboard-address.js';
 import type { Output } from '../../output/output.js';
-import type { Options } from '../../program/command.js';
+import type { Args, Options } from '../../program/command.js';
 
 const TIMEOUT_MS = 3000;
 
-export async function open(output: Output, [word]: readonly (string | undefined)[], options: Options): Promise<void> {
+export async function open(output: Output, [word]: Args, options: Options): Promise<void> {
   const api = knownApi();
   const url = dashboardUrl(api, word === undefined ? undefined : readTaskId(word));
   if (options.print !== true) await checkApi(api);

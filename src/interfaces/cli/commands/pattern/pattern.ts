@@ -15,7 +15,7 @@ import { readDocument } from '../../input/read-document.js';
 import { readRootOptions } from '../../input/root-options.js';
 import { warnIfAbsent, warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withStartingClient } from '../../runtime/starting.js';
 import { follow } from '../workflow/workflow.js';
@@ -52,7 +52,7 @@ export async function patternList(output: Output): Promise<void> {
   ]);
 }
 
-export async function patternShow(output: Output, [given = '']: readonly (string | undefined)[]): Promise<void> {
+export async function patternShow(output: Output, [given = '']: Args): Promise<void> {
   const { pattern, written } = readWithText(output, given);
   output.result(pattern, () => written.trimEnd());
 }
@@ -68,21 +68,14 @@ const capabilitiesOf = (pattern: Pattern): string[] =>
 const agentsOf = (pattern: Pattern): string[] =>
   stepsOf(pattern).flatMap(({ agent }) => agentName.safeParse(agent).data ?? []);
 
-export async function patternCheck(output: Output, [given = '']: readonly (string | undefined)[]): Promise<void> {
+export async function patternCheck(output: Output, [given = '']: Args): Promise<void> {
   const { pattern } = readWithText(output, given);
   const steps = Object.keys(pattern.steps);
-  output.result({ ok: true, pattern: pattern.pattern, steps, capabilities: capabilitiesOf(pattern) }, () =>
-    [
-      `${pattern.pattern} is valid: ${steps.length} steps, no cycles, and every result is available before it is read.`,
-    ].join(''),
-  );
+  const summary = `${pattern.pattern} is valid: ${steps.length} steps, no cycles, and every result is available before it is read.`;
+  output.result({ ok: true, pattern: pattern.pattern, steps, capabilities: capabilitiesOf(pattern) }, () => summary);
 }
 
-export async function patternRun(
-  output: Output,
-  [given = '', word]: readonly (string | undefined)[],
-  options: Options,
-): Promise<number> {
+export async function patternRun(output: Output, [given = '', word]: Args, options: Options): Promise<number> {
   const passed = readInputOnce(word, text(options, 'input'));
   const { pattern } = readWithText(output, given, passed);
   return startPattern(output, pattern, passed, options);

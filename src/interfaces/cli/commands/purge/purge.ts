@@ -1,8 +1,8 @@
 // `muster purge`: deletes finished work, and says what it kept and why.
 import type { PurgeReport } from '../../../../core/ports/retention/contract.js';
 import { purgeAs } from '../../../operations/purge.js';
-import { type Output, pairs } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { digits, type Output, pairs } from '../../output/output.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient } from '../../runtime/connections.js';
 
@@ -18,9 +18,7 @@ const WHY: Record<keyof PurgeReport['kept'], string> = {
 /** Other workflows are counted among the tasks. */
 const NAMES: Readonly<Record<string, string>> = { tasks: 'tasks and workflows', workflows: 'workflows without a task' };
 
-const digits = (count: number): string => count.toLocaleString('en-US');
-
-export async function purge(output: Output, _: readonly unknown[], options: Options): Promise<void> {
+export async function purge(output: Output, _: Args, options: Options): Promise<void> {
   const given = { before: text(options, 'before')!, dry_run: options.dryRun === true };
   return withClient(async (client) => {
     const report = await purgeAs(cliCaller(client), given, {

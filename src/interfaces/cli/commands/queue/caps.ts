@@ -3,15 +3,16 @@
 import { count } from '../../../../base/wording.js';
 import { describeTotals } from '../../../../core/policies/backlog/waitlist/store.js';
 import { readCaps, removeCap, setCap } from '../../../operations/caps.js';
-import { checked, perform } from '../../../operations/operation.js';
+import { checked } from '../../../operations/operation.js';
+import { asInteger } from '../../input/option-values.js';
 import { type Output, table } from '../../output/output.js';
 import type { Args } from '../../program/command.js';
-import { cliCaller } from '../../runtime/caller.js';
-import { withClient, withStores } from '../../runtime/connections.js';
+import { invoke } from '../../runtime/caller.js';
+import { withStores } from '../../runtime/connections.js';
 
 export async function queueCap(output: Output, [name, max = '']: Args): Promise<void> {
-  const given = checked(setCap, { name, max: /^\d+$/.test(max) ? Number(max) : max }, 'The cap');
-  const cap = await withClient((client) => perform(setCap, cliCaller(client), given));
+  const given = checked(setCap, { name, max: asInteger(max) }, 'The cap');
+  const cap = await invoke(setCap, given);
   output.result(
     cap,
     () => `${cap.name} refuses new work from ${count(cap.max, 'waiting task')}, and has ${cap.waiting} now`,
@@ -20,7 +21,7 @@ export async function queueCap(output: Output, [name, max = '']: Args): Promise<
 
 export async function queueUncap(output: Output, [name]: Args): Promise<void> {
   const given = checked(removeCap, { name }, 'The cap');
-  const removed = await withClient((client) => perform(removeCap, cliCaller(client), given));
+  const removed = await invoke(removeCap, given);
   output.result(removed, () => (removed.existed ? `${name} no longer has a cap` : `${name} had no cap`));
 }
 

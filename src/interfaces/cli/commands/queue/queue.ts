@@ -5,14 +5,13 @@ import { MAX_GROUPS } from '../../../../core/policies/backlog/groups.js';
 import { APPROXIMATE_COUNTS } from '../../../../core/policies/backlog/store.js';
 import type { QueueRow } from '../../../../core/tasks/views/queues.js';
 import { msSince } from '../../../../modules/views/why/rules/snapshot.js';
-import { checked, perform } from '../../../operations/operation.js';
+import { checked } from '../../../operations/operation.js';
 import { listQueues, pauseQueue, resumeQueue } from '../../../operations/queues.js';
 import { readName } from '../../input/option-values.js';
 import { andLimited } from '../../output/limited.js';
 import { type Output, painted, table } from '../../output/output.js';
 import { type Args, type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
-import { cliCaller } from '../../runtime/caller.js';
+import { cliCaller, invoke } from '../../runtime/caller.js';
 import { withClient } from '../../runtime/connections.js';
 import { WHOLE_LIST } from '../../runtime/pages.js';
 
@@ -55,29 +54,20 @@ function pauseText({ by, reason, since }: NonNullable<QueueRow['pause']>, nowMs:
   return `${by === undefined ? '' : ` by ${by}${ago}`}${reason === undefined ? '' : `: ${reason}`}`;
 }
 
-export function queuePause(output: Output, words: Args, options: Options): Promise<number> {
-  const reason = text(options, 'reason');
-  return pauseOrResume(output, words, true, reason === undefined ? {} : { reason });
+export async function queuePause(output: Output, [word = '']: Args, options: Options): Promise<void> {
+  const typed = { capability: readName(word, 'The capability'), reason: text(options, 'reason') };
+  printPause(output, await invoke(pauseQueue, checked(pauseQueue, typed, 'The input')));
 }
 
-export const queueResume = (output: Output, words: Args): Promise<number> => pauseOrResume(output, words, false, {});
+export async function queueResume(output: Output, [word = '']: Args): Promise<void> {
+  printPause(output, await invoke(resumeQueue, { capability: readName(word, 'The capability') }));
+}
 
-async function pauseOrResume(
-  output: Output,
-  [word]: Args,
-  paused: boolean,
-  why: { readonly reason?: string },
-): Promise<number> {
-  const capability = readName(word ?? '', 'The capability');
-  const given = paused ? checked(pauseQueue, { capability, ...why }, 'The input') : { capability };
-  return withClient(async (client) => {
-    const { agents } = await perform(paused ? pauseQueue : resumeQueue, cliCaller(client), given);
-    if (agents === 0) output.note(`No agent offers '${capability}' now. This applies to agents that join later.`);
-    output.result({ capability, paused }, () =>
-      paused
-        ? `'${capability}' is paused: running tasks continue, no new ones start`
-        : `'${capability}' is no longer paused`,
-    );
-    return EXITS.ok.code;
-  });
+function printPause(output: Output, { capability, paused, agents }: Awaited<ReturnType<typeof pauseQueue.run>>): void {
+  if (agents === 0) output.note(`No agent offers '${capability}' now. This applies to agents that join later.`);
+  output.result({ capability, paused }, () =>
+    paused
+      ? `'${capability}' is paused: running tasks continue, no new ones start`
+      : `'${capability}' is no longer paused`,
+  );
 }

@@ -23,10 +23,11 @@ import {
   rollBackRelease,
   showRelease,
 } from '../../../operations/releases.js';
+import { asNumber } from '../../input/option-values.js';
 import { type Output, pairs, table } from '../../output/output.js';
-import { type Args, type Options, text } from '../../program/command.js';
+import { type Args, type Options, optional, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
-import { cliCaller } from '../../runtime/caller.js';
+import { cliCaller, invoke } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { findFile } from '../agent/find-file.js';
 
@@ -53,27 +54,25 @@ export function releaseList(output: Output): Promise<void> {
   });
 }
 
-export function releaseShow(output: Output, [release]: Args): Promise<void> {
+export async function releaseShow(output: Output, [release]: Args): Promise<void> {
   const given = checked(showRelease, { release }, 'The release');
-  return withStores(async (stores) => {
-    const shown = await showRelease.run(stores, given);
-    const limits = Object.entries(shown.rollback_if ?? {}).map(
-      ([name, value]) => `${name.replaceAll('_', ' ')} ${value}`,
-    );
-    output.result(shown, () => [
-      ...pairs([
-        ['release', shown.name],
-        ['status', `${shown.status}: ${releaseText(shown)}`],
-        ['agents', String(shown.agents)],
-        ['pinned tasks', String(shown.pinned)],
-        ['capabilities', shown.capabilities.join(', ')],
-        ...(limits.length > 0 ? [['rollback', limits.join(', ')] as [string, string]] : []),
-      ]),
-      ...(rowsOf(shown).some(({ status }) => status === 'canary')
-        ? ['', ...comparisonLines(shown.name, shown.comparisons)]
-        : []),
-    ]);
-  });
+  const shown = await invoke(showRelease, given);
+  const limits = Object.entries(shown.rollback_if ?? {}).map(
+    ([name, value]) => `${name.replaceAll('_', ' ')} ${value}`,
+  );
+  output.result(shown, () => [
+    ...pairs([
+      ['release', shown.name],
+      ['status', `${shown.status}: ${releaseText(shown)}`],
+      ['agents', String(shown.agents)],
+      ['pinned tasks', String(shown.pinned)],
+      ['capabilities', shown.capabilities.join(', ')],
+      ['rollback', limits.join(', ') || undefined],
+    ]),
+    ...(rowsOf(shown).some(({ status }) => status === 'canary')
+      ? ['', ...comparisonLines(shown.name, shown.comparisons)]
+      : []),
+  ]);
 }
 
 function comparisonLines(name: string, comparisons: readonly Comparison[]): readonly string[] {
@@ -95,12 +94,8 @@ function comparisonLines(name: string, comparisons: readonly Comparison[]): read
   );
 }
 
-export function releasePromote(output: Output, [release]: Args, options: Options): Promise<number> {
-  // The schema rejects what is left as a string.
-  const number = (option: string): unknown => {
-    const typed = text(options, option);
-    return typed !== undefined && /^\d+(\.\d+)?$/.test(typed) ? Number(typed) : typed;
-  };
+export async function releasePromote(output: Output, [release]: Args, options: Options): Promise<void> {
+  const number = (option: string) => optional(options, option, asNumber);
   const rule = {
     max_extra_failures: number('maxExtraFailures'),
     max_duration_ratio: number('maxDurationRatio'),
@@ -108,20 +103,12 @@ export function releasePromote(output: Output, [release]: Args, options: Options
     min_requests: number('minRequests'),
   };
   const hasRule = Object.values(rule).some((value) => value !== undefined);
-  const given = checked(
-    promoteRelease,
-    {
-      release,
-      capability: text(options, 'capability'),
-      percent: number('percent'),
-      ...(hasRule && { rollback_if: rule }),
-    },
-    'The promotion',
-  );
-  return withClient(async (client) => report(output, await perform(promoteRelease, cliCaller(client), given)));
+  const share = { release, capability: text(options, 'capability'), percent: number('percent') };
+  const given = checked(promoteRelease, { ...share, ...(hasRule && { rollback_if: rule }) }, 'The promotion');
+  report(output, await invoke(promoteRelease, given));
 }
 
-export function releaseRollback(output: Output, [release]: Args, options: Options): Promise<number> {
+export function releaseRollback(output: Output, [release]: Args, options: Options): Promise<void> {
   const given = checked(
     rollBackRelease,
     { release, capability: text(options, 'capability'), reason: text(options, 'reason') },
@@ -129,11 +116,11 @@ export function releaseRollback(output: Output, [release]: Args, options: Option
   );
   return withClient(async (client) => {
     const rolledBack = await perform(rollBackRelease, cliCaller(client), given);
-    return report(output, rolledBack, replacementsOf(await client.releases.list(), rolledBack));
+    report(output, rolledBack, replacementsOf(await client.releases.list(), rolledBack));
   });
 }
 
-function report(output: Output, release: Release, replacements: readonly Release[] = []): number {
+function report(output: Output, release: Release, replacements: readonly Release[] = []): void {
   const { name, status, percent, pinned } = release;
   output.result(release, () =>
     [release, ...replacements].map((each) => `${each.name} (${each.status}): ${releaseText(each)}`),
@@ -145,7 +132,6 @@ function report(output: Output, release: Release, replacements: readonly Release
     output.note(
       `It keeps ${count(pinned, 'pinned task')}. 'muster release move ${name}' moves those that fit the current release.`,
     );
-  return EXITS.ok.code;
 }
 
 export function releaseMove(output: Output, [word]: Args, options: Options): Promise<number> {

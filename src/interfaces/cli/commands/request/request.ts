@@ -3,10 +3,10 @@ import { z } from 'zod';
 import { STRATEGIES } from '../../../../core/messaging/requests/rules.js';
 import { readAs, readDuration, readInputOnce, readName } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { withStartingClient } from '../../runtime/starting.js';
 
-export async function request(output: Output, words: readonly (string | undefined)[], options: Options): Promise<void> {
+export async function request(output: Output, words: Args, options: Options): Promise<void> {
   const target = readName(words[0] ?? '', 'The target');
   const action = readName(words[1] ?? '', 'The action');
   const timeoutMs = readDuration(text(options, 'timeout') ?? '60s', '--timeout');

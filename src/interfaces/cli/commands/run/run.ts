@@ -8,7 +8,7 @@ import { stateName } from '../../../../core/tasks/rules/state-names.js';
 import { readDuration } from '../../input/option-values.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, painted, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withStartingClient } from '../../runtime/starting.js';
 import { repeatEvery, withTimeout } from '../../runtime/wait-for-result.js';
@@ -18,7 +18,7 @@ const PROGRESS_MS = 500;
 /** --json prints all tasks. */
 const MAX_ROWS = 50;
 
-export async function run(output: Output, [file]: readonly (string | undefined)[], options: Options): Promise<number> {
+export async function run(output: Output, [file]: Args, options: Options): Promise<number> {
   const { content: spec, notes } = readRunFile(file ?? '-');
   for (const note of notes) output.note(note);
   if ('pattern' in spec) return (await import('../pattern/pattern.js')).startPattern(output, spec, {}, options);

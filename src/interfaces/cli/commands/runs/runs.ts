@@ -9,13 +9,13 @@ import { listStoredRuns } from '../../../operations/runs.js';
 import { quote, readCount, readTenant } from '../../input/option-values.js';
 import { namedTable } from '../../output/named-table.js';
 import { type Output, painted } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { withStores } from '../../runtime/connections.js';
 import { collectPages } from '../../runtime/pages.js';
 
 const STATES: readonly string[] = run.shape.status.options;
 
-export async function runs(output: Output, _words: readonly unknown[], options: Options): Promise<void> {
+export async function runs(output: Output, _words: Args, options: Options): Promise<void> {
   const states = options.status as string[] | undefined;
   const wrong = states?.find((state) => !STATES.includes(state));
   if (wrong !== undefined)

@@ -31,9 +31,8 @@ import { readRootOptions } from '../../input/root-options.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, paint, painted, pairs, table } from '../../output/output.js';
 import { type Args, type Options, text } from '../../program/command.js';
-import { EXITS } from '../../program/exits.js';
-import { cliCaller } from '../../runtime/caller.js';
-import { withClient, withStores } from '../../runtime/connections.js';
+import { cliCaller, invoke } from '../../runtime/caller.js';
+import { withClient } from '../../runtime/connections.js';
 import { WHOLE_LIST } from '../../runtime/pages.js';
 import { checkStart } from '../../runtime/starting.js';
 
@@ -99,26 +98,24 @@ function readCatchUp(given: string): Pick<ScheduleSpec, 'catch_up' | 'catch_up_l
 
 export async function scheduleList(output: Output, _: Args, options: Options): Promise<void> {
   const tenant = readTenant(text(options, 'tenant'));
-  return withStores(async (stores) => {
-    const { items: all } = await listSchedules.run(stores, { ...WHOLE_LIST, tenant });
-    output.redactedResult(all, () =>
-      all.length === 0
-        ? "No schedules; 'muster schedule add' creates one."
-        : table(
-            ['schedule', 'when', 'capability', 'next', 'last task', 'tasks', 'skipped', ''],
-            all.map((schedule) => [
-              schedule.name,
-              when(schedule),
-              schedule.task.capability,
-              schedule.next_at ?? '-',
-              schedule.last_task ?? '-',
-              String(schedule.fired),
-              String(schedule.skipped),
-              schedule.paused ? painted('paused') : '',
-            ]),
-          ),
-    );
-  });
+  const { items: all } = await invoke(listSchedules, { ...WHOLE_LIST, tenant });
+  output.redactedResult(all, () =>
+    all.length === 0
+      ? "No schedules; 'muster schedule add' creates one."
+      : table(
+          ['schedule', 'when', 'capability', 'next', 'last task', 'tasks', 'skipped', ''],
+          all.map((schedule) => [
+            schedule.name,
+            when(schedule),
+            schedule.task.capability,
+            schedule.next_at ?? '-',
+            schedule.last_task ?? '-',
+            String(schedule.fired),
+            String(schedule.skipped),
+            schedule.paused ? painted('paused') : '',
+          ]),
+        ),
+  );
 }
 
 function when({ cron, every_ms, time_zone }: ScheduleSpec): string {
@@ -129,10 +126,8 @@ function when({ cron, every_ms, time_zone }: ScheduleSpec): string {
 export async function scheduleShow(output: Output, words: Args, options: Options): Promise<void> {
   const name = nameOf(words);
   const count = readCount(text(options, 'next') ?? '5', '--next', 100);
-  return withStores(async (stores) => {
-    const schedule = await showSchedule.run(stores, { name, next: count });
-    output.redactedResult(schedule, (shown) => scheduleText(shown, schedule.next));
-  });
+  const schedule = await invoke(showSchedule, { name, next: count });
+  output.redactedResult(schedule, (shown) => scheduleText(shown, schedule.next));
 }
 
 function scheduleText(schedule: Schedule, next: readonly string[]): string[] {
@@ -163,20 +158,15 @@ function scheduleText(schedule: Schedule, next: readonly string[]): string[] {
   ]);
 }
 
-export const schedulePause = (output: Output, words: Args): Promise<number> => change(output, words, 'pause');
-export const scheduleResume = (output: Output, words: Args): Promise<number> => change(output, words, 'resume');
+export async function schedulePause(output: Output, words: Args): Promise<void> {
+  const paused = await invoke(pauseSchedule, { name: nameOf(words) });
+  output.redactedResult(paused, () => `${paused.name} is paused; tasks already submitted continue`);
+}
 
-async function change(output: Output, words: Args, what: 'pause' | 'resume'): Promise<number> {
-  const name = nameOf(words);
-  return withClient(async (client) => {
-    const changed = await perform(what === 'pause' ? pauseSchedule : resumeSchedule, cliCaller(client), { name });
-    output.redactedResult(changed, () =>
-      what === 'pause'
-        ? `${name} is paused; tasks already submitted continue`
-        : `${name} is active again; its next task is submitted at ${changed.next_at}`,
-    );
-    return EXITS.ok.code;
-  });
+export async function scheduleResume(output: Output, words: Args): Promise<void> {
+  const resumed = await invoke(resumeSchedule, { name: nameOf(words) });
+  const { name, next_at } = resumed;
+  output.redactedResult(resumed, () => `${name} is active again; its next task is submitted at ${next_at}`);
 }
 
 export async function scheduleRun(output: Output, words: Args, options: Options): Promise<void> {
@@ -190,8 +180,6 @@ export async function scheduleRun(output: Output, words: Args, options: Options)
 
 export async function scheduleRemove(output: Output, words: Args): Promise<void> {
   const name = nameOf(words);
-  return withClient(async (client) => {
-    await perform(removeSchedule, cliCaller(client), { name });
-    output.result({ name, removed: true }, () => `${name} removed; tasks already submitted are kept`);
-  });
+  await invoke(removeSchedule, { name });
+  output.result({ name, removed: true }, () => `${name} removed; tasks already submitted are kept`);
 }

@@ -4,35 +4,34 @@ import { redactPayload } from '../../../../base/telemetry/redact.js';
 import type { Action, Claimed, Finding, SessionRecord } from '../../../../modules/collaboration/sessions/contract.js';
 import { checked } from '../../../operations/operation.js';
 import { listFindings, listSessions, showSession } from '../../../operations/sessions.js';
-import { readCount } from '../../input/option-values.js';
 import { type Output, paint, pairs, table } from '../../output/output.js';
 import { type Args, type Options, text } from '../../program/command.js';
+import { invoke } from '../../runtime/caller.js';
 import { withStores } from '../../runtime/connections.js';
+import { readPage } from '../../runtime/pages.js';
 
 /** How many of the latest findings and actions `muster session show` prints. */
 const MAX_SHOWN = 10;
 
 export async function sessionList(output: Output, _: Args, options: Options): Promise<void> {
-  const given = checked(listSessions, pageOf(options, 1000), 'The query');
-  return withStores(async (stores) => {
-    const page = await listSessions.run(stores, given);
-    output.redactedResult(page, ({ items }) =>
-      items.length === 0
-        ? "No sessions; 'muster session start' starts one."
-        : table(
-            ['session', 'state', 'findings', 'actions', 'changed', 'topic'],
-            items.map(({ id, state, findings, actions, changed_at, topic }) => [
-              id,
-              painted(state),
-              String(findings),
-              String(actions),
-              changed_at,
-              topic,
-            ]),
-          ),
-    );
-    if (page.next !== undefined && !output.json) output.note(`There are more: --cursor ${page.next}`);
-  });
+  const given = checked(listSessions, readPage(options, 1000), 'The query');
+  const page = await invoke(listSessions, given);
+  output.redactedResult(page, ({ items }) =>
+    items.length === 0
+      ? "No sessions; 'muster session start' starts one."
+      : table(
+          ['session', 'state', 'findings', 'actions', 'changed', 'topic'],
+          items.map(({ id, state, findings, actions, changed_at, topic }) => [
+            id,
+            painted(state),
+            String(findings),
+            String(actions),
+            changed_at,
+            topic,
+          ]),
+        ),
+  );
+  if (page.next !== undefined && !output.json) output.note(`There are more: --cursor ${page.next}`);
 }
 
 export async function sessionShow(output: Output, words: Args): Promise<void> {
@@ -52,26 +51,12 @@ export async function sessionShow(output: Output, words: Args): Promise<void> {
 }
 
 export async function sessionFindings(output: Output, words: Args, options: Options): Promise<void> {
-  const given = checked(
-    listFindings,
-    {
-      session_id: words[0],
-      ...pageOf(options, 100),
-      category: text(options, 'category'),
-    },
-    'The query',
-  );
-  return withStores(async (stores) => {
-    const page = await listFindings.run(stores, given);
-    output.redactedResult(page, ({ items }) => (items.length === 0 ? 'No findings.' : findingLines(items)));
-    if (page.items.length === given.limit && !output.json) output.note(`There may be more: --cursor ${page.next}`);
-  });
+  const query = { session_id: words[0], ...readPage(options, 100), category: text(options, 'category') };
+  const given = checked(listFindings, query, 'The query');
+  const page = await invoke(listFindings, given);
+  output.redactedResult(page, ({ items }) => (items.length === 0 ? 'No findings.' : findingLines(items)));
+  if (page.items.length === given.limit && !output.json) output.note(`There may be more: --cursor ${page.next}`);
 }
-
-const pageOf = (options: Options, max: number) => ({
-  limit: readCount(text(options, 'limit') ?? '50', '--limit', max),
-  cursor: text(options, 'cursor'),
-});
 
 function factsOf(session: SessionRecord): readonly string[] {
   const { participants, questions, context, outcome, findings } = session;

@@ -8,11 +8,11 @@ import { msSince } from '../../../../modules/views/why/rules/snapshot.js';
 import { showOverview } from '../../../operations/overview.js';
 import { andLimited } from '../../output/limited.js';
 import { type Output, paint, painted, table } from '../../output/output.js';
-import { withStores } from '../../runtime/connections.js';
+import { invoke } from '../../runtime/caller.js';
 import { subscriptionTable } from '../subscription/table.js';
 
 export async function status(output: Output): Promise<void> {
-  const seen = await withStores((stores) => showOverview.run(stores, {}));
+  const seen = await invoke(showOverview, {});
   output.result(seen, () => linesOf(seen));
 }
 
@@ -75,36 +75,19 @@ function needLines({ kind, title, detail, note, since, last_at, until, command }
 
 function capabilityTable(capabilities: readonly CapabilityState[], nowMs: number): string[] {
   const sum = (counts: readonly number[]): string => String(counts.reduce((total, count) => total + count, 0));
-  const rows = capabilities.map(
-    ({
-      capability,
-      waiting,
-      waiting_is_more,
-      waiting_since,
-      busy,
-      slots,
-      agents,
-      completed,
-      dead,
-      last_minute,
-      typical_ms,
-      paused,
-      limited,
-      limited_is_more,
-    }) => [
-      capability,
-      `${waiting}${waiting_is_more === true ? '+' : ''}${andLimited({ limited, limited_is_more })}`,
-      String(busy),
-      String(slots),
-      String(agents),
-      sum(completed),
-      sum(dead),
-      String(last_minute),
-      typical_ms === undefined ? '-' : formatDuration(typical_ms),
-      waiting_since === undefined ? '-' : formatDuration(msSince(waiting_since, nowMs)),
-      paused ? painted('paused') : '',
-    ],
-  );
+  const rows = capabilities.map((one) => [
+    one.capability,
+    `${one.waiting}${one.waiting_is_more === true ? '+' : ''}${andLimited(one)}`,
+    String(one.busy),
+    String(one.slots),
+    String(one.agents),
+    sum(one.completed),
+    sum(one.dead),
+    String(one.last_minute),
+    one.typical_ms === undefined ? '-' : formatDuration(one.typical_ms),
+    one.waiting_since === undefined ? '-' : formatDuration(msSince(one.waiting_since, nowMs)),
+    one.paused ? painted('paused') : '',
+  ]);
   const titles = ['capability', 'waiting', 'running', 'slots', 'agents', 'finished in 20 min', 'failed', 'last min'];
   return table([...titles, 'typical time', 'longest wait', ''], rows);
 }

@@ -26,18 +26,14 @@ import { readUnique } from '../../input/unique-options.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, painted } from '../../output/output.js';
 import { StreamPrinter } from '../../output/stream-printer.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, optional, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withStartingClient } from '../../runtime/starting.js';
 import { repeatEvery, withTimeout } from '../../runtime/wait-for-result.js';
 
 const PROGRESS_MS = 1000;
 
-export async function submit(
-  output: Output,
-  [word, given]: readonly (string | undefined)[],
-  options: Options,
-): Promise<number> {
+export async function submit(output: Output, [word, given]: Args, options: Options): Promise<number> {
   // Validate before connecting, so that invalid options fail immediately.
   const capability = readName(word ?? '', 'The capability');
   const how = readOptions(options);
@@ -135,7 +131,7 @@ function readOptions(options: Options): SubmitOptions {
     parent: text(options, 'parent'),
     step: text(options, 'step'),
     ...(options.detached === true ? { detached: true } : {}),
-    orderKey: read(options, 'orderKey', (value) => validate(orderKey, value, '--order-key')),
+    orderKey: optional(options, 'orderKey', (value, flag) => validate(orderKey, value, flag)),
     ...(priority === undefined ? {} : { priority: readPriority(priority) }),
     ...(after.length === 0 ? {} : { after }),
     ...(key === undefined ? {} : { key: readName(key, '--key') }),
@@ -160,21 +156,16 @@ function deadlineOf(given: string): Pick<SubmitOptions, 'deadlineAt' | 'deadline
 /** Only the options that were given. The capability's policy supplies the rest. */
 function retryOf(options: Options): Pick<SubmitOptions, 'retry'> {
   const given: [keyof RetryPolicy, unknown][] = [
-    ['max_attempts', read(options, 'maxAttempts', (value) => readCount(value, '--max-attempts', 100))],
-    ['base_ms', read(options, 'retryBase', (value) => Math.round(readDuration(value, '--retry-base')))],
-    ['factor', read(options, 'retryFactor', Number)],
-    ['cap_ms', read(options, 'retryCap', (value) => Math.round(readDuration(value, '--retry-cap')))],
+    ['max_attempts', optional(options, 'maxAttempts', (value) => readCount(value, '--max-attempts', 100))],
+    ['base_ms', optional(options, 'retryBase', (value) => Math.round(readDuration(value, '--retry-base')))],
+    ['factor', optional(options, 'retryFactor', Number)],
+    ['cap_ms', optional(options, 'retryCap', (value) => Math.round(readDuration(value, '--retry-cap')))],
     ['retry_on', options.retryOn],
     ['never_retry', options.neverRetry],
-    ['max_rate_limited', read(options, 'maxRateLimited', Number)],
+    ['max_rate_limited', optional(options, 'maxRateLimited', Number)],
     ['pause_limit', options.pauseLimit],
   ];
   const set = given.filter(([, value]) => value !== undefined);
   if (set.length === 0) return {};
   return { retry: validate(retryPolicy, Object.fromEntries(set), 'The retry options') };
-}
-
-function read<T>(options: Options, option: string, as: (value: string) => T): T | undefined {
-  const value = text(options, option);
-  return value === undefined ? undefined : as(value);
 }

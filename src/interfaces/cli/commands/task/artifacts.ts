@@ -26,7 +26,6 @@ export const taskArtifacts: Action = async (output, [word, name], options) => {
     await save(chunks, file);
     output.result({ ...artifact, file }, () => `Saved ${file} (${artifact.size} bytes).`);
   });
-  return undefined;
 };
 
 function list(output: Output, id: string, artifacts: readonly Artifact[]): void {

@@ -21,10 +21,10 @@ import { openApprovalText } from '../../../../modules/views/why/rules/approval.j
 import { filterOf } from '../../../operations/backlog.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { approveTask, refuseTask } from '../../../operations/tasks.js';
-import { ask } from '../../input/ask.js';
-import { readCount, readInputOnce, readTaskId } from '../../input/option-values.js';
+import { requireYes } from '../../input/ask.js';
+import { readCount, readInput, readTaskId } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
-import { type Action, type Options, text } from '../../program/command.js';
+import { type Action, type Options, optional, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient } from '../../runtime/connections.js';
@@ -44,8 +44,7 @@ const PAGE = 200;
 const MAX_QUESTIONS = 100_000;
 
 export const taskApprove: Action = (output, [id], options) => {
-  const typed = text(options, 'data');
-  const data = typed === undefined ? undefined : readInputOnce(undefined, typed, '--data');
+  const data = optional(options, 'data', readInput);
   return decide(output, id, options, 'approved', (named) => {
     const given = checked(approveTask, { ...named, note: text(options, 'note'), data }, 'The approval');
     return (client) => perform(approveTask, cliCaller(client), given);
@@ -104,11 +103,7 @@ async function decideMany(
       return EXITS.ok.code;
     }
     for (const line of shown.flatMap(questionLines)) output.note(line);
-    if (
-      mustAsk &&
-      !/^y(es)?$/i.test(await ask(`${count(questions.length, 'question')} will be ${done}. Continue? [y/N] `))
-    )
-      throw InvalidInput('The confirmation', "it is not 'y', so nothing was changed");
+    if (mustAsk) await requireYes(`${count(questions.length, 'question')} will be ${done}. Continue?`, 'changed');
     const skipped: { task: string; key: string; problem: string }[] = [];
     for (const [i, { task, key }] of questions.entries()) {
       const problem = await decisions[i]!(client).then(

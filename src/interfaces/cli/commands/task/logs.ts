@@ -7,14 +7,10 @@ import { pendingTasksOf } from '../../../../modules/database/outbox/state.js';
 import { readAs, readTaskId } from '../../input/option-values.js';
 import { logFormatter } from '../../output/log-lines.js';
 import type { Output } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { withStores } from '../../runtime/connections.js';
 
-export async function taskLogs(
-  output: Output,
-  [word]: readonly (string | undefined)[],
-  options: Options,
-): Promise<void> {
+export async function taskLogs(output: Output, [word]: Args, options: Options): Promise<void> {
   const id = readTaskId(word ?? '');
   const level = readAs(logLevel, text(options, 'level') ?? 'debug', '--level');
   return withStores(async (stores) => {

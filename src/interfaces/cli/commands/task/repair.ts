@@ -4,12 +4,12 @@ import type { RepairReport } from '../../../../modules/backlog/contract.js';
 import { reportLines } from '../../../../modules/backlog/text.js';
 import { cancelTasks, moveTasks, runTasksNow } from '../../../operations/backlog.js';
 import { checked, type Operation, perform } from '../../../operations/operation.js';
-import { ask } from '../../input/ask.js';
+import { requireYes } from '../../input/ask.js';
 import { readCount } from '../../input/option-values.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, progressBar } from '../../output/output.js';
 import { progressOf } from '../../output/progress.js';
-import { type Action, type Options, text } from '../../program/command.js';
+import { type Action, type Options, optional, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient } from '../../runtime/connections.js';
@@ -47,9 +47,8 @@ async function repair<In>(
   if (mustAsk && process.stdin.isTTY !== true)
     throw InvalidInput('The command', 'it may change many tasks; confirm it with --yes, or preview it with --dry-run');
   const to = text(options, 'to');
-  const limit = text(options, 'limit');
   const request = {
-    limit: limit === undefined ? undefined : readCount(limit, '--limit', MAX_COUNT),
+    limit: optional(options, 'limit', (typed, flag) => readCount(typed, flag, MAX_COUNT)),
     reason: options.reason,
     ...(to !== undefined && { to }),
   };
@@ -66,8 +65,7 @@ async function repair<In>(
     if (to !== undefined) await warnIfNoAgent(output, client, [to]);
     if (mustAsk && report.changed > 0 && !interruption.isRequested) {
       for (const line of reportLines(report, done)) output.note(line);
-      if (!/^y(es)?$/i.test(await ask('Continue? [y/N] ')))
-        throw InvalidInput('The confirmation', "it is not 'y', so nothing was changed");
+      await requireYes('Continue?', 'changed');
       // The confirmation does not cover tasks that were submitted while the question was open.
       select.until = report.until;
       report = await run(false);

@@ -5,7 +5,7 @@ import { systemClock } from '../../../../base/time/clock.js';
 import { STATE_NAMES, statesNamed } from '../../../../core/tasks/rules/state-names.js';
 import type { TaskSelection } from '../../../operations/backlog.js';
 import { quote, readName, readPastTime, readTaskId, readTenant } from '../../input/option-values.js';
-import { type Options, text } from '../../program/command.js';
+import { type Options, optional, text } from '../../program/command.js';
 
 /** Throws INVALID_INPUT before a connection is needed. The result resolves ages, such as 2h, with the store's time. */
 export function readSelection(options: Options): (nowMs: number) => TaskSelection {
@@ -14,14 +14,10 @@ export function readSelection(options: Options): (nowMs: number) => TaskSelectio
   const wrong = words.find((word) => statesNamed(word).length === 0);
   if (wrong !== undefined)
     throw InvalidInput('--state', `${quote(wrong)} is not a state; use one of ${STATE_NAMES.join(', ')}`);
-  const read = (option: string, parse: (typed: string, flag: string) => string): string | undefined => {
-    const typed = text(options, option);
-    return typed === undefined ? undefined : parse(typed, `--${option}`);
-  };
-  const [run, root, parent] = ['run', 'root', 'parent'].map((option) => read(option, (id) => readTaskId(id)));
+  const [run, root, parent] = ['run', 'root', 'parent'].map((option) => optional(options, option, readTaskId));
   const selection = {
     state: states.length === 0 ? undefined : states,
-    capability: read('capability', readName),
+    capability: optional(options, 'capability', readName),
     id: (options.id as string[] | undefined)?.map((id) => readTaskId(id)),
     source_id: text(options, 'sourceId'),
     run,
@@ -37,7 +33,7 @@ export function readSelection(options: Options): (nowMs: number) => TaskSelectio
   };
   return (nowMs) => {
     const time = (typed: string, flag: string): string => readPastTime(typed, flag, nowMs).toISOString();
-    return { ...selection, since: read('since', time), until: read('until', time) };
+    return { ...selection, since: optional(options, 'since', time), until: optional(options, 'until', time) };
   };
 }
 

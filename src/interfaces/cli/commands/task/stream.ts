@@ -6,15 +6,11 @@ import { stateName } from '../../../../core/tasks/rules/state-names.js';
 import { readTaskId } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
 import { StreamPrinter } from '../../output/stream-printer.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { withClient } from '../../runtime/connections.js';
 
-export async function taskStream(
-  output: Output,
-  [word]: readonly (string | undefined)[],
-  options: Options,
-): Promise<number> {
+export async function taskStream(output: Output, [word]: Args, options: Options): Promise<number> {
   const id = readTaskId(word ?? '');
   const after = text(options, 'after');
   return withClient(async (client) => {

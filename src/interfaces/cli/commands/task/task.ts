@@ -121,7 +121,7 @@ async function idMeantBy(output: Output, { tasks }: StoreReader, word: string, o
   return id ?? word;
 }
 
-export async function taskShow(output: Output, [word]: Args, options: Options): Promise<number> {
+export async function taskShow(output: Output, [word]: Args, options: Options): Promise<void> {
   return withStores(async (stores) => {
     const named = await idMeantBy(output, stores, word ?? '', options);
     await pendingTasksOf(stores).awaitAll([named]);
@@ -131,7 +131,7 @@ export async function taskShow(output: Output, [word]: Args, options: Options): 
     try {
       const found = await showTask.run(stores, { task_id: id, max_bytes: output.json ? undefined : MAX_SHOWN_BYTES });
       output.redactedResult(found as ShownTask, taskText);
-      return EXITS.ok.code;
+      return;
     } catch (error) {
       // The id may be that of a run.
       if (propertyOf(error, 'code') !== 'TASK_NOT_FOUND') throw error;
@@ -147,11 +147,10 @@ export async function taskShow(output: Output, [word]: Args, options: Options): 
     output.redactedResult({ run, tasks: tasks.map(short) }, (shown) =>
       runText(shown.run, redactPayload(tasks) as Task[]),
     );
-    return EXITS.ok.code;
   });
 }
 
-function showRefusal(output: Output, id: string, refusal: Refusal): number {
+function showRefusal(output: Output, id: string, refusal: Refusal): void {
   output.redactedResult(refusedOutcome(id, refusal), ({ error }) =>
     pairs([
       ['task', paint.bold(id)],
@@ -161,10 +160,9 @@ function showRefusal(output: Output, id: string, refusal: Refusal): number {
       ['next', `muster dlq show ${refusal.letter}`],
     ]),
   );
-  return EXITS.ok.code;
 }
 
-async function summary(output: Output, stores: StoreReader, id: string): Promise<number> {
+async function summary(output: Output, stores: StoreReader, id: string): Promise<void> {
   const found = await showRunSummary.run(stores, { run_id: id.split('.', 1)[0]! });
   const countsOf = (states: object): string =>
     countsByName(Object.entries(states))
@@ -177,13 +175,11 @@ async function summary(output: Output, stores: StoreReader, id: string): Promise
       found.capabilities.map(({ capability, tasks, states }) => [capability, String(tasks), countsOf(states)]),
     ),
   ]);
-  return EXITS.ok.code;
 }
 
-async function trace(output: Output, stores: StoreReader, id: string): Promise<number> {
+async function trace(output: Output, stores: StoreReader, id: string): Promise<void> {
   const { next: _, ...view } = await showWaterfall.run(stores, { run_id: id.split('.', 1)[0]!, limit: MAX_ROWS });
   output.result(view, () => renderWaterfall(view, { width: columns(), maxRows: MAX_TRACE_ROWS }));
-  return EXITS.ok.code;
 }
 
 /** Such as '3.2 s on ann-x1y2z3, HANDLER_FAILED: no such branch'. */

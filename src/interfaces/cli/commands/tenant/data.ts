@@ -8,13 +8,12 @@ import { startErasure } from '../../../../modules/tenancy/tenants/data/erase.js'
 import { exportTenant } from '../../../../modules/tenancy/tenants/data/export.js';
 import { ask } from '../../input/ask.js';
 import { openForWriting } from '../../output/file.js';
-import { type Output, paint, pairs, printableJson, write } from '../../output/output.js';
+import { digits, type Output, paint, pairs, printableJson, write } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient } from '../../runtime/connections.js';
 
-const digits = (count: number): string => count.toLocaleString('en-US');
 const foundIn = (counts: Counts) =>
   Object.entries(counts).flatMap(([kind, count]): [string, string][] =>
     count === 0 ? [] : [[kind.replace('_', ' '), digits(count)]],

@@ -7,15 +7,15 @@ import type { Tenant } from '../../../../core/ports/tenants/contract.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { createTenant, listTenants, setTenant, showTenant } from '../../../operations/tenants.js';
 import { readAmounts } from '../../input/budget-options.js';
-import { readDuration } from '../../input/option-values.js';
+import { asInteger, readDuration } from '../../input/option-values.js';
 import { type Output, paint, pairs, table } from '../../output/output.js';
-import { type Args, type Options, text } from '../../program/command.js';
-import { cliCaller } from '../../runtime/caller.js';
-import { withClient, withStores } from '../../runtime/connections.js';
+import { type Args, type Options, optional, text } from '../../program/command.js';
+import { cliCaller, invoke } from '../../runtime/caller.js';
+import { withClient } from '../../runtime/connections.js';
 import { WHOLE_LIST } from '../../runtime/pages.js';
 import { FIRST_KEY } from '../access/keys.js';
 
-export async function tenantCreate(output: Output, [name]: Args, options: Options): Promise<undefined> {
+export async function tenantCreate(output: Output, [name]: Args, options: Options): Promise<void> {
   const expires = text(options, 'expires');
   const seconds = expires === undefined || expires === 'never' ? expires : readDuration(expires, '--expires') / 1000;
   const key = { role: text(options, 'role'), only: options.only, expires_in_seconds: seconds };
@@ -29,7 +29,7 @@ export async function tenantCreate(output: Output, [name]: Args, options: Option
   );
   if (isFirst) output.note(FIRST_KEY);
   if (output.json || tenant.key !== undefined) output.result(tenant, () => tenant.key!);
-  if (output.json) return undefined;
+  if (output.json) return;
   output.note(
     tenant.key === undefined
       ? `The tenant '${name}' exists with these settings. For another key, run 'muster access keys create --tenant ${name}'.`
@@ -37,21 +37,19 @@ export async function tenantCreate(output: Output, [name]: Args, options: Option
   );
   if (tenant.key !== undefined && given.only === undefined)
     output.note('The key starts only exposed capabilities. To name others, create a key with --only.');
-  return undefined;
 }
 
-export async function tenantSet(output: Output, [name]: Args, options: Options): Promise<undefined> {
+export async function tenantSet(output: Output, [name]: Args, options: Options): Promise<void> {
   const settings = readSettings(options);
   if (Object.values(settings).every((value) => value === undefined))
     throw InvalidInput('The command', 'it changes nothing; give an option such as --budget usd=50');
   const given = checked(setTenant, { tenant: name, ...settings }, 'The tenant');
-  const tenant = await withClient((client) => perform(setTenant, cliCaller(client), given));
+  const tenant = await invoke(setTenant, given);
   output.result(tenant, () => `${name}: ${summaryOf(tenant)}${tenant.status === 'spent' ? '; it is spent' : ''}`);
-  return undefined;
 }
 
-export async function tenantList(output: Output): Promise<undefined> {
-  const { items: all } = await withStores((stores) => listTenants.run(stores, WHOLE_LIST));
+export async function tenantList(output: Output): Promise<void> {
+  const { items: all } = await invoke(listTenants, WHOLE_LIST);
   const row = (tenant: Tenant): string[] => [
     tenant.name,
     statusOf(tenant),
@@ -68,12 +66,11 @@ export async function tenantList(output: Output): Promise<undefined> {
           all.map(row),
         ),
   );
-  return undefined;
 }
 
-export async function tenantShow(output: Output, [name]: Args): Promise<undefined> {
+export async function tenantShow(output: Output, [name]: Args): Promise<void> {
   const given = checked(showTenant, { tenant: name }, 'The tenant');
-  const tenant = await withStores((stores) => showTenant.run(stores, given));
+  const tenant = await invoke(showTenant, given);
   const { limit, keys } = tenant;
   const budget = budgetOf(tenant);
   output.result(tenant, () =>
@@ -93,21 +90,17 @@ export async function tenantShow(output: Output, [name]: Args): Promise<undefine
       ]),
     ]),
   );
-  return undefined;
 }
 
 function readSettings(options: Options) {
   const budget = [options.budget ?? []].flat() as string[];
-  const [concurrency, burst] = [text(options, 'concurrency'), text(options, 'burst')].map((given) =>
-    given !== undefined && /^\d+$/.test(given) ? Number(given) : given,
-  );
   return {
     budget: budget.length === 0 ? undefined : readBudget(budget),
     per: text(options, 'per'),
     on_budget_spent: text(options, 'onBudgetSpent'),
-    concurrency,
+    concurrency: optional(options, 'concurrency', asInteger),
     rate: text(options, 'rate'),
-    burst,
+    burst: optional(options, 'burst', asInteger),
   };
 }
 

@@ -1,5 +1,6 @@
 // `muster thread open|send|list|show|unread|read|close`: messages between agents and people.
 
+import type { Page } from '../../../../base/paging.js';
 import type { MessageRecord } from '../../../../modules/collaboration/threads/contract.js';
 import { checked, perform } from '../../../operations/operation.js';
 import {
@@ -13,9 +14,10 @@ import {
 } from '../../../operations/threads.js';
 import { readInput } from '../../input/option-values.js';
 import { type Output, paint, table } from '../../output/output.js';
-import { type Args, type Options, text } from '../../program/command.js';
-import { cliCaller } from '../../runtime/caller.js';
-import { withClient, withStores } from '../../runtime/connections.js';
+import { type Args, type Options, optional, text } from '../../program/command.js';
+import { cliCaller, invoke } from '../../runtime/caller.js';
+import { withClient } from '../../runtime/connections.js';
+import { noteMore } from '../../runtime/pages.js';
 import { withStartingClient } from '../../runtime/starting.js';
 
 export async function threadOpen(output: Output, [subject]: Args, options: Options): Promise<void> {
@@ -29,18 +31,9 @@ export async function threadOpen(output: Output, [subject]: Args, options: Optio
 }
 
 export async function threadSend(output: Output, [thread, words]: Args, options: Options): Promise<void> {
-  const metadata = text(options, 'metadata');
-  const given = checked(
-    sendMessage,
-    {
-      thread,
-      text: words,
-      to: text(options, 'to'),
-      type: text(options, 'type'),
-      metadata: metadata === undefined ? undefined : readInput(metadata),
-    },
-    'The message',
-  );
+  const metadata = optional(options, 'metadata', readInput);
+  const typed = { thread, text: words, to: text(options, 'to'), type: text(options, 'type'), metadata };
+  const given = checked(sendMessage, typed, 'The message');
   return withClient(async (client) => {
     const caller = { ...cliCaller(client), idempotencyKey: text(options, 'idempotencyKey') };
     const message = await perform(sendMessage, caller, given);
@@ -51,42 +44,33 @@ export async function threadSend(output: Output, [thread, words]: Args, options:
 export async function threadList(output: Output, _: Args, options: Options): Promise<void> {
   const named = ['agent', 'task', 'ticket', 'status', 'limit'].map((name) => [name, text(options, name)]);
   const given = checked(listThreads, Object.fromEntries(named), 'The query');
-  return withStores(async (stores) => {
-    const { items } = await listThreads.run(stores, given);
-    output.redactedResult(items, (shown) =>
-      shown.length === 0
-        ? "No threads; 'muster thread open' opens one."
-        : table(
-            ['thread', 'status', 'messages', 'last message', 'subject'],
-            shown.map(({ id, status, sent, last_message_at: last, subject }) => [
-              id,
-              status === 'open' ? paint.cyan(status) : status,
-              String(sent),
-              last ?? '-',
-              subject.replace(/\s*\n\s*/g, ' '),
-            ]),
-          ),
-    );
-  });
+  const { items } = await invoke(listThreads, given);
+  output.redactedResult(items, (shown) =>
+    shown.length === 0
+      ? "No threads; 'muster thread open' opens one."
+      : table(
+          ['thread', 'status', 'messages', 'last message', 'subject'],
+          shown.map(({ id, status, sent, last_message_at: last, subject }) => [
+            id,
+            status === 'open' ? paint.cyan(status) : status,
+            String(sent),
+            last ?? '-',
+            subject.replace(/\s*\n\s*/g, ' '),
+          ]),
+        ),
+  );
 }
 
 export async function threadShow(output: Output, [id]: Args, options: Options): Promise<void> {
   const page = { limit: text(options, 'limit'), cursor: text(options, 'cursor') };
   const given = checked(listMessages, { id, ...page }, 'The thread');
-  return withStores(async (stores) => {
-    show(output, await listMessages.run(stores, given), 'No messages yet.');
-  });
+  show(output, await invoke(listMessages, given), 'No messages yet.');
 }
 
 export async function threadUnread(output: Output, _: Args, options: Options): Promise<void> {
-  const given = checked(
-    unreadMessages,
-    { limit: text(options, 'limit'), cursor: text(options, 'cursor') },
-    'The query',
-  );
-  return withClient(async (client) => {
-    show(output, await unreadMessages.run(cliCaller(client), given), 'No unread messages.');
-  });
+  const page = { limit: text(options, 'limit'), cursor: text(options, 'cursor') };
+  const given = checked(unreadMessages, page, 'The query');
+  show(output, await invoke(unreadMessages, given), 'No unread messages.');
 }
 
 export async function threadRead(output: Output, [id]: Args): Promise<void> {
@@ -99,20 +83,13 @@ export async function threadRead(output: Output, [id]: Args): Promise<void> {
 
 export async function threadClose(output: Output, [id]: Args): Promise<void> {
   const given = checked(closeThread, { id }, 'The thread');
-  return withClient(async (client) => {
-    const thread = await perform(closeThread, cliCaller(client), given);
-    output.result(thread, () => `${thread.id} ${thread.status}`);
-  });
+  const thread = await invoke(closeThread, given);
+  output.result(thread, () => `${thread.id} ${thread.status}`);
 }
 
-interface MessagePage {
-  readonly items: readonly MessageRecord[];
-  readonly next?: string | undefined;
-}
-
-function show(output: Output, page: MessagePage, empty: string): void {
+function show(output: Output, page: Page<MessageRecord>, empty: string): void {
   output.redactedResult(page, ({ items }) => (items.length === 0 ? empty : items.flatMap(linesOf)));
-  if (page.next !== undefined && !output.json) output.note(`There may be more: --cursor ${page.next}`);
+  noteMore(output, page.next);
 }
 
 function linesOf({ id, from, to, type, text: words, sent_at: at, read_by: readBy }: MessageRecord): string[] {

@@ -5,12 +5,12 @@ import type { ChartSeries, Charts, Percentiles } from '../../../../modules/views
 import { checked } from '../../../operations/operation.js';
 import { showCharts } from '../../../operations/throughput.js';
 import { type Output, table } from '../../output/output.js';
-import type { Options } from '../../program/command.js';
-import { withStores } from '../../runtime/connections.js';
+import type { Args, Options } from '../../program/command.js';
+import { invoke } from '../../runtime/caller.js';
 
-export async function charts(output: Output, _words: unknown, { range, by, only }: Options): Promise<void> {
+export async function charts(output: Output, _words: Args, { range, by, only }: Options): Promise<void> {
   const query = checked(showCharts, { range, by, only }, 'The input');
-  const seen = await withStores((stores) => showCharts.run(stores, query));
+  const seen = await invoke(showCharts, query);
   output.result(seen, () => linesOf(seen, query.by ?? 'group'));
 }
 

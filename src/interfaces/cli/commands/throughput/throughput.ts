@@ -6,14 +6,14 @@ import { checked } from '../../../operations/operation.js';
 import { showThroughput } from '../../../operations/throughput.js';
 import { readDuration } from '../../input/option-values.js';
 import { type Output, table } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { withStores } from '../../runtime/connections.js';
 
 /** Columns of a chart. */
 const WIDTH = 30;
 const BARS = '▁▂▃▄▅▆▇█';
 
-export async function throughput(output: Output, _words: unknown, options: Options): Promise<void> {
+export async function throughput(output: Output, _words: Args, options: Options): Promise<void> {
   const spanMs = readDuration(text(options, 'since') ?? '1h', '--since');
   const { capability } = options;
   const seen = await withStores(async (stores) => {

@@ -8,16 +8,16 @@ import { isJsonType } from '../../../../modules/automation/triggers/body.js';
 import type { Trigger } from '../../../../modules/automation/triggers/contract.js';
 import { checked, perform } from '../../../operations/operation.js';
 import { listTriggers, setTrigger, showTrigger, testTrigger } from '../../../operations/triggers.js';
-import { readDuration, readInput, readName, readPriority } from '../../input/option-values.js';
+import { asNumber, readDuration, readInput, readName, readPriority } from '../../input/option-values.js';
 import { readRequires } from '../../input/requires.js';
 import { readRootOptions } from '../../input/root-options.js';
 import { readUnique } from '../../input/unique-options.js';
 import { dashboardUrl, knownApi } from '../../output/dashboard-address.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, painted, pairs, table } from '../../output/output.js';
-import { type Args, type Options, text } from '../../program/command.js';
-import { cliCaller } from '../../runtime/caller.js';
-import { withClient, withStores } from '../../runtime/connections.js';
+import { type Args, flagOf, type Options, optional, text } from '../../program/command.js';
+import { cliCaller, invoke } from '../../runtime/caller.js';
+import { withClient } from '../../runtime/connections.js';
 import { WHOLE_LIST } from '../../runtime/pages.js';
 import { checkStart } from '../../runtime/starting.js';
 
@@ -32,14 +32,13 @@ const KINDS = {
 
 export async function triggerSet(output: Output, [name]: Args, options: Options): Promise<void> {
   const priority = text(options, 'priority');
-  const [capability, pattern, input, send] = ['capability', 'pattern', 'input', 'send'].map((one) =>
-    text(options, one),
-  );
+  const [capability, pattern, input] = ['capability', 'pattern', 'input'].map((one) => text(options, one));
+  const send = text(options, 'send');
   if ((capability === undefined) === (pattern === undefined))
     throw InvalidInput('The trigger', 'use exactly one of --capability and --pattern');
   const hasEvents = (options.webhook ?? options.topic ?? options.queue) !== undefined;
   const task = {
-    capability: capability === undefined ? undefined : readName(capability, '--capability'),
+    capability: optional(options, 'capability', readName),
     parameters: hasEvents && input === undefined ? undefined : readInput(input),
     ...(priority !== undefined && { priority: priority.includes('${') ? priority : readPriority(priority) }),
     ...readRequires(options),
@@ -58,8 +57,8 @@ export async function triggerSet(output: Output, [name]: Args, options: Options)
     send: send && parseJson(send, '--send'),
     reply: readReply(options),
     trusted: options.trusted,
-    most_per_hour: count(options, 'mostPerHour'),
-    most_per_minute: count(options, 'mostPerMinute'),
+    most_per_hour: optional(options, 'mostPerHour', asNumber),
+    most_per_minute: optional(options, 'mostPerMinute', asNumber),
   });
   // Validate before connecting, so that invalid options fail immediately.
   const given = checked(setTrigger, spec, 'The trigger');
@@ -72,9 +71,6 @@ export async function triggerSet(output: Output, [name]: Args, options: Options)
     output.redactedResult(withUrl(trigger), (shown) => `${shown.name} ${action(shown)} when ${when(shown)}`);
   });
 }
-
-/** 'atLeast' is typed as --at-least. */
-const flagOf = (option: string): string => `--${option.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 
 const defined = (fields: object) =>
   Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
@@ -100,11 +96,11 @@ function readWhen(options: Options): object {
   const secrets = options.secretEnv as readonly string[] | undefined;
   return defined({
     [kind === 'failing' ? 'capability' : kind]: options[kind],
-    fails: count(options, 'fails'),
+    fails: optional(options, 'fails', asNumber),
     every_ms: every && readDuration(every, '--every'),
-    failed_percent: count(options, 'percent'),
+    failed_percent: optional(options, 'percent', asNumber),
     within_ms: within && readDuration(within, '--within'),
-    at_least: count(options, 'atLeast'),
+    at_least: optional(options, 'atLeast', asNumber),
     secret_env: secrets?.length === 1 ? secrets[0] : secrets,
     id: options.id,
     unmatched: options.unmatched,
@@ -114,14 +110,8 @@ function readWhen(options: Options): object {
   });
 }
 
-/** A non-numeric string is passed through for the schema to reject. */
-function count(options: Options, option: string): number | string | undefined {
-  const typed = text(options, option);
-  return typed !== undefined && /^\d+(\.\d+)?$/.test(typed) ? Number(typed) : typed;
-}
-
 export async function triggerList(output: Output): Promise<void> {
-  const all = (await withStores((stores) => listTriggers.run(stores, WHOLE_LIST))).items.map(withUrl);
+  const all = (await invoke(listTriggers, WHOLE_LIST)).items.map(withUrl);
   output.redactedResult(all, (shown) =>
     all.length === 0
       ? "No triggers; 'muster trigger set' creates one."
@@ -142,7 +132,7 @@ export async function triggerList(output: Output): Promise<void> {
 
 export async function triggerShow(output: Output, [word = '']: Args): Promise<void> {
   const name = readName(word, 'The trigger');
-  const trigger = await withStores((stores) => showTrigger.run(stores, { name }));
+  const trigger = await invoke(showTrigger, { name });
   output.redactedResult(withUrl(trigger), ({ deliveries = [], ...shown }) => [
     ...pairs([
       ['trigger', shown.name],
@@ -191,7 +181,7 @@ export async function triggerTest(output: Output, [word = '', file]: Args, optio
   const rest = text(options, 'delivery');
   const given = defined({ name, event, type: options.type, delivery: rest && parseJson(rest, '--delivery') });
   const sample = checked(testTrigger, given, 'The sample');
-  const plan = await withStores((stores) => testTrigger.run(stores, sample));
+  const plan = await invoke(testTrigger, sample);
   output.redactedResult(plan, (shown) => {
     if (shown.action === 'ignore') return `${name} would ignore it: ${shown.reason}`;
     const [verb, what] = shown.action === 'send' ? ['send', shown.send] : ['submit', shown.task];

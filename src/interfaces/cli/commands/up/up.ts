@@ -12,7 +12,7 @@ import { type Addresses, type Fleet, startFleet } from '../../fleet/fleet.js';
 import { claimFolder, type FolderClaim } from '../../fleet/muster-folder.js';
 import { dashboardUrl } from '../../output/dashboard-address.js';
 import { type Output, paint, pairs } from '../../output/output.js';
-import type { Action } from '../../program/command.js';
+import type { Action, Options } from '../../program/command.js';
 import { type Interruption, listenForInterrupt, untilInterrupted } from '../../runtime/end-signals.js';
 import { sampleAgentIds } from '../../samples/load.js';
 
@@ -22,12 +22,7 @@ export const up: Action = async (output, _words, options) => {
   const interruption = listenForInterrupt();
   const claim = claimFolder(process.cwd(), 'muster up');
   try {
-    return await runFleet(
-      claim,
-      { withAgents: options.agents === true, withPostgres: options.postgres === true },
-      output,
-      interruption,
-    );
+    return await runFleet(claim, options, output, interruption);
   } finally {
     claim.release();
   }
@@ -35,16 +30,16 @@ export const up: Action = async (output, _words, options) => {
 
 async function runFleet(
   claim: FolderClaim,
-  { withAgents, withPostgres }: { readonly withAgents: boolean; readonly withPostgres: boolean },
+  options: Options,
   output: Output,
   interruption: Interruption,
 ): Promise<number> {
-  const config = loadConfig();
-  const prefix = config.MUSTER_PREFIX;
+  const withAgents = options.agents === true;
+  const prefix = loadConfig().MUSTER_PREFIX;
   const servicesDirectory = join(claim.path, 'data');
   const starting = startFleet({
     addresses: addressesFromEnvironment(),
-    postgres: choosePostgres(withPostgres, servicesDirectory),
+    postgres: choosePostgres(options.postgres === true, servicesDirectory),
     prefix,
     servicesDirectory,
     processesDirectory: join(claim.path, 'fleet'),

@@ -6,14 +6,13 @@ import { checked, perform } from '../../../operations/operation.js';
 import { castBallot, listVotes, openVote, showVote } from '../../../operations/votes.js';
 import { readCount, readDuration } from '../../input/option-values.js';
 import { type Output, paint, pairs, table } from '../../output/output.js';
-import { type Args, type Options, text } from '../../program/command.js';
+import { type Args, type Options, optional, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
-import { cliCaller } from '../../runtime/caller.js';
-import { withClient, withStores } from '../../runtime/connections.js';
+import { cliCaller, invoke } from '../../runtime/caller.js';
+import { withClient } from '../../runtime/connections.js';
 import { withStartingClient } from '../../runtime/starting.js';
 
 export async function voteOpen(output: Output, words: Args, options: Options): Promise<number> {
-  const [threshold, timeout] = [text(options, 'threshold'), text(options, 'timeout')];
   // Validate before connecting, so that invalid options fail immediately.
   const given = checked(
     openVote,
@@ -22,8 +21,8 @@ export async function voteOpen(output: Output, words: Args, options: Options): P
       voters: options.voter,
       session: text(options, 'session'),
       quorum: text(options, 'quorum'),
-      threshold: threshold === undefined ? undefined : asNumber(threshold),
-      timeout_ms: timeout === undefined ? undefined : readDuration(timeout, '--timeout'),
+      threshold: optional(options, 'threshold', asNumber),
+      timeout_ms: optional(options, 'timeout', readDuration),
     },
     'The vote',
   );
@@ -39,14 +38,8 @@ export async function voteOpen(output: Output, words: Args, options: Options): P
   });
 }
 
-export async function voteCast(output: Output, words: Args, options: Options): Promise<void> {
-  const [id, choice] = words;
-  const confidence = text(options, 'confidence');
-  const ballot = {
-    choice,
-    confidence: confidence === undefined ? undefined : asNumber(confidence),
-    reason: text(options, 'reason'),
-  };
+export async function voteCast(output: Output, [id, choice]: Args, options: Options): Promise<void> {
+  const ballot = { choice, confidence: optional(options, 'confidence', asNumber), reason: text(options, 'reason') };
   const given = checked(castBallot, { vote_id: id, ...ballot }, 'The ballot');
   return withClient(async (client) => {
     await perform(castBallot, cliCaller(client), given);
@@ -56,10 +49,8 @@ export async function voteCast(output: Output, words: Args, options: Options): P
 
 export async function voteList(output: Output, _: Args, options: Options): Promise<void> {
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', 1000);
-  return withStores(async (stores) => {
-    const { items } = await listVotes.run(stores, { open: options.open === true || undefined, limit });
-    list(output, items);
-  });
+  const { items } = await invoke(listVotes, { open: options.open === true || undefined, limit });
+  list(output, items);
 }
 
 export async function voteWaiting(output: Output): Promise<void> {
@@ -70,9 +61,7 @@ export async function voteWaiting(output: Output): Promise<void> {
 
 export async function voteShow(output: Output, words: Args): Promise<void> {
   const given = checked(showVote, { vote_id: words[0] }, 'The vote');
-  return withStores(async (stores) => {
-    show(output, await showVote.run(stores, given));
-  });
+  show(output, await invoke(showVote, given));
 }
 
 export async function voteResult(output: Output, words: Args, options: Options): Promise<number> {

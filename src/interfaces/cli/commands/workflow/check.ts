@@ -6,16 +6,12 @@ import type { CheckedWorkflow } from '../../../../integrations/changes/contract.
 import { numberText } from '../../../../integrations/changes/lines.js';
 import type { Output } from '../../output/output.js';
 import { progressOf } from '../../output/progress.js';
-import type { Options } from '../../program/command.js';
+import type { Args, Options } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { findFile } from '../agent/find-file.js';
 import { runJob } from './run-job.js';
 
-export async function workflowCheck(
-  output: Output,
-  [file = '']: readonly (string | undefined)[],
-  options: Options,
-): Promise<number> {
+export async function workflowCheck(output: Output, [file = '']: Args, options: Options): Promise<number> {
   const isListing = options.list === true;
   const show = progressOf(output);
   let [checked, unsafe] = [0, 0];

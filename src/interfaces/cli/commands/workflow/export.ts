@@ -8,8 +8,8 @@ import { exportLines } from '../../../../core/workflows/histories/export-lines.j
 import { UNFINISHED } from '../../../../core/workflows/histories/record.js';
 import { quote, readCount } from '../../input/option-values.js';
 import { openForWriting } from '../../output/file.js';
-import { type Output, printableJson, write } from '../../output/output.js';
-import { type Options, text } from '../../program/command.js';
+import { digits, type Output, printableJson, write } from '../../output/output.js';
+import { type Args, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { openRecords, recordQueryOf } from './records.js';
 
@@ -17,9 +17,7 @@ import { openRecords, recordQueryOf } from './records.js';
 const PART = 256 * 1024;
 const MAX_NAMED = 5;
 
-const digits = (count: number): string => count.toLocaleString('en-US');
-
-export async function workflowExport(output: Output, _: readonly unknown[], options: Options): Promise<number> {
+export async function workflowExport(output: Output, _: Args, options: Options): Promise<number> {
   const [file, last] = [text(options, 'output'), text(options, 'last')];
   const query = {
     ...recordQueryOf(options),

@@ -65,7 +65,7 @@ export async function runPythonCheck(
       onWorkflow,
       python: text(options, 'python'),
     });
-    return await exitOnInterrupt(listenForInterrupt(), checking, () => undefined);
+    return await exitOnInterrupt(listenForInterrupt(), checking);
   } finally {
     await records.close();
   }

@@ -13,7 +13,7 @@ import { readAmounts } from '../../input/budget-options.js';
 import { quote, readCount } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
 import { progressOf } from '../../output/progress.js';
-import { type Options, text } from '../../program/command.js';
+import { type Args, type Options, optional, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { fileNotRun } from '../agent/file-not-run.js';
 import { findFile } from '../agent/find-file.js';
@@ -24,15 +24,11 @@ import { runJob } from './run-job.js';
 const MAX_CASES = 10_000;
 const MAX_CONCURRENCY = 100;
 
-export async function workflowRehearse(
-  output: Output,
-  [file = '']: readonly (string | undefined)[],
-  options: Options,
-): Promise<number> {
+export async function workflowRehearse(output: Output, [file = '']: Args, options: Options): Promise<number> {
   // A rehearsal costs money, so every option is validated before it starts.
   const job = readJob(file, options);
   const thresholds = readThresholds(options);
-  const page = given(options, 'html', writableFile);
+  const page = optional(options, 'html', writableFile);
 
   const show = progressOf(output);
   let ended = 0;
@@ -49,11 +45,6 @@ export async function workflowRehearse(
   return code;
 }
 
-function given<T>(options: Options, name: string, read: (value: string) => T): T | undefined {
-  const value = text(options, name);
-  return value === undefined ? undefined : read(value);
-}
-
 function readJob(file: string, options: Options): RehearseJob {
   return {
     kind: 'rehearse',
@@ -61,10 +52,10 @@ function readJob(file: string, options: Options): RehearseJob {
     options,
     budget: readAmounts(options.budget as string[], '--budget'),
     last: readCount(text(options, 'last') ?? '100', '--last', MAX_CASES),
-    baseline: given(options, 'baseline', findScript),
-    score: given(options, 'score', findScript),
+    baseline: optional(options, 'baseline', findScript),
+    score: optional(options, 'score', findScript),
     ignore: options.ignore as string[] | undefined,
-    concurrency: given(options, 'concurrency', (value) => readCount(value, '--concurrency', MAX_CONCURRENCY)),
+    concurrency: optional(options, 'concurrency', (value) => readCount(value, '--concurrency', MAX_CONCURRENCY)),
   };
 }
 
@@ -81,23 +72,23 @@ function findScript(path: string): string {
 function readThresholds(options: Options): Thresholds {
   if (options.minScore !== undefined && options.score === undefined)
     throw InvalidInput('--min-score', 'it needs --score');
-  const share = (name: string, flag: string): Share | undefined =>
-    given(options, name, (value) => {
+  const share = (name: string): Share | undefined =>
+    optional(options, name, (value, flag) => {
       if (/^\d+$/.test(value)) return Number(value);
       if (/^\d+(\.\d+)?%$/.test(value) && Number.parseFloat(value) <= 100) return value as Share;
       throw InvalidInput(flag, `${quote(value)} is neither a count, such as 3, nor a percentage, such as 5%`);
     });
-  const number = (name: string, flag: string, form: RegExp, example: string): number | undefined =>
-    given(options, name, (value) => {
+  const number = (name: string, form: RegExp, example: string): number | undefined =>
+    optional(options, name, (value, flag) => {
       if (form.test(value)) return Number.parseFloat(value);
       throw InvalidInput(flag, `${quote(value)} is not ${example}`);
     });
   return {
-    maxRefused: share('maxRefused', '--max-refused'),
-    maxDifferent: share('maxDifferent', '--max-different'),
-    maxFailed: share('maxFailed', '--max-failed'),
-    maxCostChange: number('maxCostChange', '--max-cost-change', /^[+-]?\d+(\.\d+)?%?$/, 'a percentage, such as 10%'),
-    minScore: number('minScore', '--min-score', /^-?\d*\.?\d+$/, 'a number, such as 0.9'),
+    maxRefused: share('maxRefused'),
+    maxDifferent: share('maxDifferent'),
+    maxFailed: share('maxFailed'),
+    maxCostChange: number('maxCostChange', /^[+-]?\d+(\.\d+)?%?$/, 'a percentage, such as 10%'),
+    minScore: number('minScore', /^-?\d*\.?\d+$/, 'a number, such as 0.9'),
   };
 }
 

@@ -49,7 +49,7 @@ export async function runJob<Kind extends Job['kind']>(
     if (signal === 'SIGINT') process.exit(EXITS.interrupted.code);
     throw loading === undefined ? fileCrashed(job.file, signal ?? `exit code ${code}`) : exitedWhileLoading(loading);
   };
-  return exitOnInterrupt(interruption, receive(), () => undefined);
+  return exitOnInterrupt(interruption, receive());
 }
 
 const filesOf = (job: Job): string[] =>

@@ -21,7 +21,7 @@ import {
   showWorkflow,
   startWorkflow,
 } from '../../../operations/workflows.js';
-import { readCount, readDuration, readInputOnce, readName, readPriority } from '../../input/option-values.js';
+import { asInteger, readDuration, readInputOnce, readName, readPriority } from '../../input/option-values.js';
 import { readRootOptions } from '../../input/root-options.js';
 import { reportCancelled } from '../../output/cancelled.js';
 import { namedTable } from '../../output/named-table.js';
@@ -31,6 +31,7 @@ import { type Args, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
+import { collectPages, noteMore, readPage } from '../../runtime/pages.js';
 import { withStartingClient } from '../../runtime/starting.js';
 import { repeatEvery, withTimeout } from '../../runtime/wait-for-result.js';
 import { stepLines } from './step-lines.js';
@@ -98,17 +99,11 @@ export async function workflowList(output: Output, _: Args, options: Options): P
   const filter = Object.fromEntries(
     ['type', 'status', 'tenant', 'version', 'release'].map((name) => [name, text(options, name)]),
   );
-  const given = checked(listWorkflows, { ...pageOf(options, 1000), ...filter }, 'The query');
+  const given = checked(listWorkflows, { ...readPage(options, 1000), ...filter }, 'The query');
   return withStores(async (stores) => {
-    let page = await listWorkflows.run(stores, given);
-    while (page.next !== undefined && page.items.length < given.limit) {
-      const more = await listWorkflows.run(stores, {
-        ...given,
-        cursor: page.next,
-        limit: given.limit - page.items.length,
-      });
-      page = { ...more, items: [...page.items, ...more.items] };
-    }
+    const page = await collectPages(given.limit, ({ limit, cursor = given.cursor }) =>
+      listWorkflows.run(stores, { ...given, limit, cursor }),
+    );
     const nowMs = await stores.now();
     const { type, status, tenant, version, release } = given;
     const isEmpty = page.items.length === 0;
@@ -172,7 +167,7 @@ export async function workflowShow(output: Output, [word]: Args): Promise<void> 
 }
 
 export async function workflowSteps(output: Output, [word]: Args, options: Options): Promise<void> {
-  const given = checked(listWorkflowSteps, { workflow_id: word, ...pageOf(options, 1000) }, 'The query');
+  const given = checked(listWorkflowSteps, { workflow_id: word, ...readPage(options, 1000) }, 'The query');
   return withStores(async (stores) => {
     const page = await listWorkflowSteps.run(stores, { ...given, interrupted: output.json ? 'last' : 'all' });
     const { workflow_id: id } = given;
@@ -206,7 +201,7 @@ export async function workflowSend(output: Output, [id, event, argument]: Args, 
 }
 
 export async function workflowRestore(output: Output, [id, step = '']: Args): Promise<void> {
-  const given = checked(restoreWorkflow, { workflow_id: id, step: readStep(step) }, 'The step');
+  const given = checked(restoreWorkflow, { workflow_id: id, step: asInteger(step) }, 'The step');
   return withClient(async (client) => {
     const state = await perform(restoreWorkflow, cliCaller(client), given);
     output.redactedResult(state, () =>
@@ -218,7 +213,7 @@ export async function workflowRestore(output: Output, [id, step = '']: Args): Pr
 }
 
 export async function workflowFork(output: Output, [id, step = '']: Args, options: Options): Promise<number> {
-  const body = { step: readStep(step), version: text(options, 'version'), ...readRootOptions(options) };
+  const body = { step: asInteger(step), version: text(options, 'version'), ...readRootOptions(options) };
   const given = checked(forkWorkflow, { workflow_id: id, ...body }, 'The fork');
   const idempotencyKey = text(options, 'idempotencyKey');
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
@@ -231,17 +226,6 @@ export async function workflowFork(output: Output, [id, step = '']: Args, option
     output.result(started, () => started.workflow_id);
     return EXITS.ok.code;
   });
-}
-
-const readStep = (word: string): string | number => (/^\d+$/.test(word) ? Number(word) : word);
-
-const pageOf = (options: Options, max: number) => ({
-  limit: readCount(text(options, 'limit') ?? '50', '--limit', max),
-  cursor: text(options, 'cursor'),
-});
-
-function noteMore(output: Output, next: string | undefined): void {
-  if (next !== undefined && !output.json) output.note(`There may be more: --cursor ${next}`);
 }
 
 function originText({ workflow_id: id, number, step }: NonNullable<WorkflowState['forked_from']>): string {
