@@ -1,11 +1,10 @@
 // Collects the errors, events, metrics and Redis keys that the features declare. Register a new feature here, its store
 // in stores.ts, and its operations in operations/catalog.ts.
 
-import { ownErrorCodes } from '../base/errors/muster-error.js';
+import { type ErrorTraits, ownErrorCodes } from '../base/errors/muster-error.js';
 import '../core/policies/keys.js';
 import * as generalErrors from '../base/errors/errors.js';
 import * as httpErrors from '../base/errors/http-errors.js';
-import type { ErrorTraits } from '../base/errors/muster-error.js';
 import { defineKeys, type NamesOf, namesBelow } from '../base/redis/keys.js';
 import type { Counts } from '../base/telemetry/define-event.js';
 import type { MetricSpec } from '../base/telemetry/define-metric.js';

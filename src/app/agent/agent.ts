@@ -104,7 +104,7 @@ export class RunningAgent {
       agentName: options.name ?? id,
       release,
       offers: this.#offers,
-      capacity: this.#capacity,
+      capacity: this.capacity,
       reserveP0: this.#reserved,
       drain: options.fetchMode ?? 'auto',
       ackAfterMs: options.ackAfterMs,
@@ -157,7 +157,7 @@ export class RunningAgent {
       losses: instance.losses,
       offers: this.#offers,
       check: checkOffer(startTrialAgent, instance, offers),
-      maxConcurrent: options.requests ?? Math.max(16, this.#capacity),
+      maxConcurrent: options.requests ?? Math.max(16, this.capacity),
       // A stated limit is never exceeded.
       reserveP0: options.requests === undefined ? (options.reserveP0 ?? 0) : 0,
       workspaceRoot: config.WORKSPACE_DIR,
@@ -190,10 +190,6 @@ export class RunningAgent {
       throw error;
     }
     return agent;
-  }
-
-  get #capacity(): number {
-    return this.#options.concurrency ?? this.#instance.config.WORKER_CONCURRENCY;
   }
 
   async #begin(): Promise<void> {
@@ -244,7 +240,7 @@ export class RunningAgent {
   }
 
   get #reserved(): number {
-    return Math.min(this.#options.reserveP0 ?? 0, this.#capacity - 1);
+    return Math.min(this.#options.reserveP0 ?? 0, this.capacity - 1);
   }
 
   async #join(): Promise<void> {
@@ -254,7 +250,7 @@ export class RunningAgent {
     const login = rosterLoginOf(config);
     const pools = [...new Set([this.#options.pool ?? [], login?.kind === 'pool' ? login.name : []].flat())];
     const card = {
-      ...cardOf(this.id, this.#options, capabilities, this.#capacity),
+      ...cardOf(this.id, this.#options, capabilities, this.capacity),
       process_id: ports.names.process,
       ...(pools.length > 0 && { pools }),
       ...(reserved > 0 && { reserve_p0: reserved }),
@@ -377,7 +373,7 @@ export class RunningAgent {
 
   /** How many tasks may run concurrently. */
   get capacity(): number {
-    return this.#capacity;
+    return this.#options.concurrency ?? this.#instance.config.WORKER_CONCURRENCY;
   }
 
   /** The services of this process, for code that is built on the SDK. */

@@ -1,5 +1,6 @@
 // The HTTP server for Prometheus and for an orchestrator's probes: GET /metrics, /healthz and /readyz.
 // It listens on loopback by default, since metrics name capabilities and agents and need no login.
+import { once } from 'node:events';
 import http from 'node:http';
 import { type AddressInfo, isIPv6 } from 'node:net';
 import type { Exposition } from './exposition.js';
@@ -44,13 +45,7 @@ export async function servePrometheus(
   const server = http.createServer((request, response) => {
     void respond(exposed, options.probes, request, response);
   });
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject);
-    server.listen(options.port, options.host ?? LOOPBACK, () => {
-      server.off('error', reject);
-      resolve();
-    });
-  });
+  await once(server.listen(options.port, options.host ?? LOOPBACK), 'listening');
   server.unref();
   return {
     port: (server.address() as AddressInfo).port,

@@ -1,7 +1,6 @@
 // Generates the OpenAPI 3.1 document from the server's routes and schemas.
 
 import { z } from 'zod';
-import { errorTable } from '../../app/catalog.js';
 import { SSE_TYPE } from '../../base/net/sse.js';
 import { REQUEST_SCHEMAS, RESPONSE_SCHEMAS } from '../../base/validation/named-schemas.js';
 import { documentAliases } from '../../base/wire/document.js';
@@ -118,20 +117,20 @@ function responsesOf(route: Route): Json {
   const responses: Record<string, Json> = {};
   for (const [status, spec] of Object.entries(route.responses)) responses[status] = responseOf(spec, route);
   const codes = new Map<number, string[]>();
-  for (const code of new Set([...commonErrors(route), ...route.errors])) {
-    const status = statusOf(code, errorTable.get(code)?.status);
+  for (const code of new Set([...commonErrors(route), ...(route.errors ?? [])])) {
+    const status = statusOf(code);
     codes.set(status, [...(codes.get(status) ?? []), code]);
   }
   for (const [status, names] of [...codes].sort(([a], [b]) => a - b)) {
     const error = { [PROBLEM_TYPE]: { schema: reference(problem, 'output') } };
     const before = responses[status] as { description: string; content?: Json } | undefined;
+    const listed = `\`${names.join('`, `')}\``;
     responses[status] = {
-      description: `${before === undefined ? '' : `${before.description} Or `}\`${names.join('`, `')}\``,
-      ...(before ?? {}),
+      ...before,
+      description: before === undefined ? listed : `${before.description} Or: ${listed}.`,
       'x-codes': names,
       content: { ...before?.content, ...error },
     };
-    if (before !== undefined) responses[status]!.description = `${before.description} Or: \`${names.join('`, `')}\`.`;
   }
   return responses;
 }

@@ -65,10 +65,13 @@ async function run(operation: Operation | StoreQuery, call: AnyCall): Promise<Ro
   const input = inputOf(call) as never;
   await requireOwnership(operation, call.principal, client.instance.ports, input);
   const later = operation.later?.when(input) === true ? operation.later : undefined;
-  const body =
-    operation.needs === 'stores'
-      ? await operation.run(readerOf(call), input)
-      : await performOrDefer(operation, later, callerOf(operation, call), input);
+  const answer = (): Promise<unknown> => {
+    if (operation.needs === 'stores') return operation.run(readerOf(call), input);
+    const caller = callerOf(operation, call);
+    // With `later`, the work is only recorded for background execution.
+    return perform(operation, caller, input, () => (later ?? operation).run(caller, input));
+  };
+  const body = await answer();
   const location = (later ?? creates)?.location?.replace(/\{(\w+)\}/g, (_, name) => String((body as Fields)[name]));
   const notice = capabilities && (await noticeHeader(client.instance, capabilities(input)));
   return {
@@ -76,18 +79,6 @@ async function run(operation: Operation | StoreQuery, call: AnyCall): Promise<Ro
     body: output && body,
     headers: { ...(location && { location }), ...notice },
   };
-}
-
-/** With `later`, records the work for background execution instead of performing it. */
-function performOrDefer(
-  operation: Operation,
-  later: Operation['later'],
-  caller: Caller,
-  input: never,
-): Promise<unknown> {
-  return later === undefined
-    ? perform(operation, caller, input)
-    : perform(operation, caller, input, () => later.run(caller, input));
 }
 
 function callerOf({ idempotency }: Operation, call: AnyCall): Caller {

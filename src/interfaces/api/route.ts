@@ -78,7 +78,7 @@ interface Common {
   /** By status code. */
   readonly responses: Readonly<Record<number, ResponseSpec>>;
   /** Error codes in addition to those from commonErrors() in problem.ts. */
-  readonly errors: readonly string[];
+  readonly errors?: readonly string[] | undefined;
 }
 
 export interface Route extends Common {

@@ -23,7 +23,6 @@ export const listInbox = storeQuery({
   input: z.strictObject({ tenant: tenantFilter, ...pageQuery }),
   output: inbox,
   answer: 'A page of the inbox.',
-  errors: [],
   async run(stores, { tenant, limit, cursor }) {
     const { next, ...found } = await readInbox(stores, limit, fromCursor('inbox', position, cursor), tenant);
     return { ...found, ...(next && { next: toCursor('inbox', next) }) };
@@ -42,7 +41,6 @@ export const listDecisions = storeQuery({
   input: z.strictObject({ tenant: tenantFilter, ...pageQuery }),
   output: page('DecisionPage', pastDecision),
   answer: 'A page of decisions.',
-  errors: [],
   async run(stores, { tenant, limit, cursor }) {
     const { items, next } = await readDecisions(stores, limit, fromCursor('decisions', journalId, cursor), tenant);
     return { items, ...(next && { next: toCursor('decisions', next) }) };

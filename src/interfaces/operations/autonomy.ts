@@ -20,7 +20,6 @@ export const showAutonomy = storeQuery({
   }),
   output: gives('Autonomy', autonomy),
   answer: 'The overall share, and the share per capability and workflow type.',
-  errors: [],
   run: async ({ autonomy: store, now }, { days }) => readAutonomy(store, await now(), days),
 });
 

@@ -49,7 +49,6 @@ const shared = {
     'Tasks that are submitted after the request are not selected. If the caller disconnects, the repair stops. Repeat the request for the rest.',
   output: gives('RepairReport', repairReport),
   answer: 'How many tasks were changed, and why others were refused.',
-  errors: [],
 } as const;
 
 export const cancelTasks = sdkOperation({

@@ -46,7 +46,6 @@ const listBreakers = storeQuery({
   }),
   output: page('BreakerPage', stored),
   answer: 'A page of breakers, in the order of their names.',
-  errors: [],
   async run({ breakers }, { all, ...at }) {
     const known = await breakers.list();
     const shown = all === true ? known : known.filter(({ state }) => state?.state !== 'closed');
@@ -81,7 +80,6 @@ export const openBreaker = operation({
   input: opening,
   output: stored,
   answer: 'The open breaker.',
-  errors: [],
   changes: (given) => changed('breaker.open', given),
   async run({ client, actor: by }, { breaker: name, reason: why, for_seconds: seconds }) {
     const forMs = seconds === undefined ? undefined : Math.max(1, Math.round(seconds * 1000));
@@ -100,7 +98,6 @@ export const closeBreaker = operation({
   input: closing,
   output: stored,
   answer: 'The closed breaker.',
-  errors: [],
   changes: (given) => changed('breaker.close', given),
   run: async ({ client, actor: by }, { breaker: name, reason: why }) =>
     toBreaker(await close(client.instance, name, { by, reason: why })),

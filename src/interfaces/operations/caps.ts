@@ -62,7 +62,6 @@ export const listCaps = sdkOperation({
   input: z.strictObject(pageQuery),
   output: page('BacklogCapPage', cap),
   answer: 'A page of caps, sorted by name.',
-  errors: [],
   run: async ({ client }, at) =>
     pageInStore(
       'caps',
@@ -82,7 +81,6 @@ export const setCap = sdkOperation({
   input: z.strictObject({ max }),
   output: cap,
   answer: 'The cap applies.',
-  errors: [],
   changes: ({ name }) => changed('queue.cap', name),
   async run({ client }, { name, max }) {
     const { tasks } = client.instance.ports;
@@ -100,7 +98,6 @@ export const removeCap = sdkOperation({
   params,
   output: gives('BacklogCapRemoval', z.strictObject({ name: capName, existed: z.boolean() })),
   answer: 'The backlog has no cap.',
-  errors: [],
   changes: ({ name }) => changed('queue.uncap', name),
   async run({ client }, { name }) {
     const { tasks } = client.instance.ports;

@@ -25,7 +25,6 @@ export const listConversations = operation({
   input: conversationQuery,
   output: page('ConversationPage', gives('ChatConversation', conversation)),
   answer: 'A page of conversations.',
-  errors: [],
   // The CLI passes an omitted option as undefined.
   run: ({ client }, { tenant, owner, ...query }) =>
     client.conversations.list({ ...query, ...(tenant && { tenant }), ...(owner && { owner }) }),

@@ -58,7 +58,6 @@ export const listDeadLetters = sdkOperation({
   input: z.strictObject({ ...filterQuery, ...pageQuery }),
   output: page('DeadLetterPage', letter),
   answer: 'A page of dead letters.',
-  errors: [],
   async run(caller, { limit, cursor, ...given }) {
     const after = fromCursor('letters', z.tuple([z.iso.datetime(), z.string()]), cursor);
     const deadLetters = await deadLettersOf(caller);
@@ -85,7 +84,6 @@ const groupDeadLetters = sdkOperation({
   input: z.strictObject({ ...filterQuery, ...pageQuery }),
   output: page('DeadLetterGroupPage', letterGroup),
   answer: 'A page of groups, ordered by fingerprint.',
-  errors: [],
   async run(caller, { limit, cursor, ...given }) {
     const deadLetters = await deadLettersOf(caller);
     return pageInStore(
@@ -107,7 +105,6 @@ const countDeadLetters = sdkOperation({
   input: z.strictObject(filterQuery),
   output: stats,
   answer: 'The counts.',
-  errors: [],
   run: async (caller, given) => (await deadLettersOf(caller)).stats(toFilter(given)),
 });
 

@@ -60,7 +60,7 @@ interface OperationInfo<In> {
   /** Describes what an idempotency key does. Without it, the operation takes none. */
   readonly idempotency?: string;
   /** Codes of errors.ts that it can fail with, besides those common to all operations. */
-  readonly errors: readonly string[];
+  readonly errors?: readonly string[];
   /** What the journal records; undefined: nothing. Without it, the operation changes nothing, or writes its own journal entry. */
   readonly changes?: (given: In, caller: BaseCaller) => Change | undefined;
   /** The capabilities that the submitted tasks need. The response warns about those that no agent offers. */

@@ -62,7 +62,6 @@ const listHandoffs = storeQuery({
   input: z.strictObject({ task: taskId }),
   output: gives('Handoffs', z.strictObject({ items: z.array(gives('Handoff', handoff)) })),
   answer: 'All handoffs of the task.',
-  errors: [],
   run: async ({ tasks }, { task }) => ({
     items: (await tasks.handoffs(task)).map((each, i) => toHandoff(task, i + 1, each)),
   }),

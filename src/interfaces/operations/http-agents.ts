@@ -292,7 +292,6 @@ const endAttempts = operation({
   carriesValues: true,
   output: refusals,
   answer: 'The entries that were not stored, by their index, with the error of each.',
-  errors: [],
   ofAgent: ({ agent_id: id }) => id,
   async run({ client }, { agent_id, results }) {
     const agents = httpAgentsOf(client.instance);

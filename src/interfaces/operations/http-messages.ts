@@ -306,7 +306,6 @@ const waitForMessages = operation({
   input: takes('MessageWait', waitInput(messageId)),
   output: gives('UnreadMessages', z.strictObject({ messages: z.array(message) })),
   answer: 'Up to 100 messages, oldest first within each thread.',
-  errors: [],
   ofAgent,
   async run({ client, signal }, { agent_id, except, wait_seconds }) {
     const wait = { except: new Set(except), waitMs: wait_seconds * 1000, signal };
@@ -323,7 +322,6 @@ const waitForVotes = operation({
   input: takes('VoteWait', waitInput(runId)),
   output: gives('PendingVotes', z.strictObject({ votes: z.array(vote) })),
   answer: 'Up to 100 votes, newest first.',
-  errors: [],
   ofAgent,
   async run({ client, signal }, { agent_id, except, wait_seconds }) {
     const wait = { except: new Set(except), waitMs: wait_seconds * 1000, signal };

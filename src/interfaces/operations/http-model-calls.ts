@@ -82,7 +82,6 @@ export const operations = [
     input: takes('RequestModelCallEnd', serving.extend(end.shape)),
     output: charge,
     answer: 'What was charged.',
-    errors: [],
     run: async (caller, call) => endCall(caller.client.instance, await callerOf(caller, call), call),
   }),
 ];

@@ -59,7 +59,6 @@ export const listJournal = storeQuery({
   input: z.strictObject({ ...pageQuery, ...journalQuery }),
   output: page('JournalPage', entry),
   answer: 'A page of entries.',
-  errors: [],
   async run({ journal, overviews }, { limit, cursor, since, until, label, ...texts }) {
     // More than 19 digits may not fit in 64 bits, and Redis would reject the id.
     const after = fromCursor('journal', z.string().regex(/^\d{1,19}-\d{1,19}$/), cursor);

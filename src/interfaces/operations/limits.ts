@@ -45,7 +45,6 @@ export const listLimits = storeQuery({
   input: z.strictObject(pageQuery),
   output: page('LimitPage', stored),
   answer: 'A page of limits, in the order of their keys.',
-  errors: [],
   run: async ({ limits }, at) =>
     pageInStore(
       'limits',
@@ -82,7 +81,6 @@ export const setLimit = operation({
   input: settings,
   output: stored,
   answer: 'The limit.',
-  errors: [],
   changes: ({ key }) => changed('limit.set', key),
   run: ({ client }, { key, ...wanted }) => client.limits.set(key, wanted),
 });
@@ -134,7 +132,6 @@ export const pauseLimit = operation({
   ),
   output: pause,
   answer: 'The remaining pause.',
-  errors: [],
   changes: ({ key }) => pauseChanged('limit.pause', key),
   run: async ({ client }, { key, for_seconds }) => ({
     key,
@@ -151,7 +148,6 @@ export const resumeLimit = operation({
   params: z.strictObject({ key: limitKey }),
   output: pause,
   answer: 'The limit is not paused.',
-  errors: [],
   changes: ({ key }) => pauseChanged('limit.resume', key),
   async run({ client }, { key }) {
     await client.limits.resume(key);

@@ -34,7 +34,6 @@ export const listLocks = storeQuery({
   }),
   output: page('LockPage', stored),
   answer: 'A page of locks, ordered by name.',
-  errors: [],
   async run({ locks }, { resource_type: type, agent: ofAgent, task: ofTask, limit, cursor }) {
     const after = fromCursor('locks', z.string(), cursor);
     const found = await locks.list({ type, agent: ofAgent, task: ofTask }, limit + 1, after);

@@ -33,7 +33,6 @@ export const setNotificationRule = operation({
   input: takes('NotificationRuleSpec', notificationRuleSpec),
   output: stored,
   answer: 'The stored rule.',
-  errors: [],
   changes: ({ name }) => changed('notification.set', name),
   run: ({ client, actor }, given) => client.notifications.set(given, actor),
 });
@@ -47,7 +46,6 @@ export const listNotificationRules = storeQuery({
   input: z.strictObject(pageQuery),
   output: page('NotificationRulePage', stored),
   answer: 'A page of rules.',
-  errors: [],
   run: async ({ notifications }, at) =>
     pageByKey('notifications', (await notifications.list()).map(toRule), ({ name }) => name, at),
 });

@@ -49,7 +49,6 @@ export const showOverview = storeQuery({
   description: 'Works while RabbitMQ is unavailable. Each API process caches the result for one second.',
   output: gives('Overview', overview),
   answer: 'The overview.',
-  errors: [],
   run: (stores) => sharedOverview(stores),
 });
 

@@ -25,7 +25,6 @@ const listPatterns = storeQuery({
   summary: 'List the built-in patterns',
   output: gives('Patterns', z.strictObject({ items: z.array(known) })),
   answer: 'The patterns.',
-  errors: [],
   run: async () => ({ items: patternNames().map(patternOf) }),
 });
 

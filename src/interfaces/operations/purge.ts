@@ -29,7 +29,6 @@ const purgeFinished = operation({
   input: request,
   output: purgeReport,
   answer: 'What was deleted, and what was kept.',
-  errors: [],
   run: (caller, given) => purgeAs(caller, given),
 });
 

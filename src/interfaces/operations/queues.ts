@@ -90,7 +90,6 @@ export const pauseQueue = sdkOperation({
   }),
   output: pausing,
   answer: 'The capability is paused.',
-  errors: [],
   changes: ({ capability, reason }) => changed('queue.pause', capability, reason),
   run: async ({ client, actor: by }, { capability, reason }) => ({
     capability,
@@ -108,7 +107,6 @@ export const resumeQueue = sdkOperation({
   params,
   output: pausing,
   answer: 'The capability is not paused.',
-  errors: [],
   changes: ({ capability }) => changed('queue.resume', capability),
   run: async ({ client }, { capability }) => ({
     capability,

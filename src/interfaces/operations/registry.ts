@@ -160,7 +160,6 @@ const listAgents = storeQuery({
   }),
   output: page('AgentPage', record),
   answer: 'A page of agents.',
-  errors: [],
   async run({ agents }, { status, capability: capabilities, tag: tags, schemas, ...at }) {
     const isFiltered = (status ?? capabilities ?? tags) !== undefined;
     const read = async (range: NameRange) =>
@@ -288,7 +287,6 @@ const searchCapabilities = operation({
   }),
   output: page('AgentMatchPage', match),
   answer: 'A page of matches.',
-  errors: [],
   async run({ client }, { q: keyword, capability: capabilities, tag: tags, include_offline, limit, cursor }) {
     if (keyword === undefined && capabilities === undefined && tags === undefined)
       throw InvalidInput('The query', 'it is empty; specify q, capability or tag');

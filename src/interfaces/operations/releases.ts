@@ -27,7 +27,6 @@ export const listReleases = storeQuery({
   summary: 'List releases with their agents and unfinished work, and whether they can be shut down',
   output: gives('ReleaseList', z.strictObject({ items: z.array(release) })),
   answer: 'All releases, newest first.',
-  errors: [],
   run: async (stores) => ({ items: await readReleases(stores) }),
 });
 

@@ -30,12 +30,9 @@ const listRiskRules = storeQuery({
   input: z.strictObject(pageQuery),
   output: page('RiskRulePage', stored),
   answer: 'A page of rules, in the order of their capabilities.',
-  errors: [],
   run: async ({ risks }, at) =>
-    pageByKey('risk rules', [...(await risks.rules()).values()].sort(byCapability), (one) => one.capability, at),
+    pageByKey('risk rules', [...(await risks.rules()).values()], (one) => one.capability, at),
 });
-const byCapability = (a: { capability: string }, b: { capability: string }): number =>
-  a.capability < b.capability ? -1 : 1;
 
 const allowTasks = operation({
   id: 'allowRisk',
@@ -49,7 +46,6 @@ const allowTasks = operation({
   input: takes('RiskTerms', riskTerms),
   output: stored,
   answer: 'The rule.',
-  errors: [],
   changes: ({ capability }) => changed('autonomy.allow', capability),
   run: ({ client, actor }, { capability, ...terms }) => allowRisk(client.instance, capability, terms, actor),
 });

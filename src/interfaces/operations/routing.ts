@@ -17,7 +17,6 @@ const listRouting = storeQuery({
   input: z.strictObject(pageQuery),
   output: page('RoutingPage', gives('Routing', routing)),
   answer: 'A page of comparisons, in the order of their capabilities.',
-  errors: [],
   run: async ({ routing: store }, at) => pageByKey('routing', await readRouting(store), routingKey, at),
 });
 
@@ -38,7 +37,6 @@ const setRoutingMode = operation({
     }),
   ),
   answer: 'The mode is set. Managers follow it within five seconds.',
-  errors: [],
   changes: ({ capability, mode }) => ({ action: 'autonomy.route', object: capability, details: { mode } }),
   run: ({ client, actor }, { capability, mode }) => setRouting(client.instance, capability, mode, actor),
 });

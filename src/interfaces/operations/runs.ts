@@ -138,7 +138,6 @@ export const listStoredRuns = storeQuery({
   }),
   output: page('RunPage', listedRun),
   answer: 'A page of runs.',
-  errors: [],
   async run(stores, { status: states, label, cursor, ...filter }) {
     const from = fromCursor('runs', placeOfRun, cursor);
     const { items, next } = await listRuns(stores, { ...filter, states, labels: readLabels(label) }, from);

@@ -57,7 +57,6 @@ export const listSchedules = storeQuery({
   input: z.strictObject({ tenant: tenantFilter, ...pageQuery }),
   output: page('SchedulePage', stored),
   answer: 'A page of schedules.',
-  errors: [],
   run: async ({ schedules }, { tenant, ...at }) =>
     pageInStore(
       'schedules',

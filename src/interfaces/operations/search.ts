@@ -46,7 +46,6 @@ export const listExecutions = storeQuery({
   }),
   output: page('ExecutionPage', gives('ListedExecution', listedExecution)),
   answer: 'A page of executions.',
-  errors: [],
   async run(stores, { state: states, label, since, until, cursor, ...rest }) {
     const nowMs = await stores.now();
     const [from, to] = [since, until].map((typed) => (typed === undefined ? undefined : timeOf(typed, nowMs)));

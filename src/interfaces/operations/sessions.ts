@@ -66,7 +66,6 @@ export const listSessions = storeQuery({
   input: z.strictObject(pageQuery),
   output: page('SessionPage', summary),
   answer: 'A page of sessions.',
-  errors: [],
   async run({ sessions }, { limit, cursor }) {
     const before = fromCursor('sessions', z.strictObject({ at: z.int(), id: contract.sessionId }), cursor);
     const found = await sessions.list(limit + 1, before);

@@ -217,7 +217,6 @@ const listTasks = storeQuery({
   }),
   output: taskPage,
   answer: 'A page of tasks.',
-  errors: [],
   run: async (
     { tasks },
     { id: ids, label, assigned_to: assignedTo, pinned_to: pinnedTo, source_id: sourceId, ...query },
@@ -239,7 +238,6 @@ export const getReadyTasks = storeQuery({
   input: z.strictObject({ limit: pageQuery.limit, label }),
   output: readyTasks,
   answer: 'Ready tasks.',
-  errors: [],
   run: async (stores, { limit, label }) => ({ items: await readyForWork({ ports: stores }, limit, readLabels(label)) }),
 });
 
@@ -421,7 +419,6 @@ export const listWaitingApprovals = storeQuery({
   input: z.strictObject({ tenant: tenantFilter, ...pageQuery }),
   output: page('ApprovalPage', waitingApproval),
   answer: 'A page of tasks.',
-  errors: [],
   async run({ tasks }, { tenant, limit, cursor }) {
     const { items, next } = await listApprovals(tasks, limit, fromCursor('approvals', approvalEntry, cursor), tenant);
     return { items, ...(next && { next: toCursor('approvals', next) }) };

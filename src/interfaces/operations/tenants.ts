@@ -57,7 +57,6 @@ export const listTenants = storeQuery({
   input: z.strictObject(pageQuery),
   output: page('TenantPage', stored),
   answer: 'A page of tenants, in the order of their names.',
-  errors: [],
   async run(stores, at) {
     const records = pageByKey('tenants', await stores.tenants.list(), ({ name }) => name, at);
     return { ...records, items: await describeTenants(stores, records.items, await stores.now()) };

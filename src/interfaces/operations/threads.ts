@@ -1,5 +1,6 @@
 // Operations on threads: open, list and close them; send, list and read messages.
 import { z } from 'zod';
+import type { Stores } from '../../app/stores.js';
 import { identity, messageId, runId, taskId } from '../../base/names.js';
 import { chronologicalCursor, fromCursor, pageQuery, toCursor } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
@@ -14,12 +15,18 @@ import {
 } from '../../modules/collaboration/threads/contract.js';
 import { ThreadNotFound } from '../../modules/collaboration/threads/errors.js';
 import { toMessage, toThread } from '../../modules/collaboration/threads/records.js';
-import { isAgent, operation, storeQuery } from './operation.js';
+import { isAgent, operation, storeQuery, unlessAgent } from './operation.js';
 
 const storedThread = gives('Thread', thread);
 const storedMessage = gives('Message', message);
 const messagePage = page('MessagePage', storedMessage);
 const FULL = 'A page of large messages may have fewer than `limit` items. Continue until a page has no `next`.';
+
+async function readThread({ threads }: Stores, id: string) {
+  const stored = await threads.find(id);
+  if (stored === undefined) throw ThreadNotFound(id);
+  return toThread(stored);
+}
 
 export const openThread = operation({
   id: 'openThread',
@@ -47,9 +54,7 @@ export const openThread = operation({
         details,
       });
     }
-    const stored = await client.instance.ports.threads.find(id);
-    if (stored === undefined) throw ThreadNotFound(id);
-    return toThread(stored);
+    return readThread(client.instance.ports, id);
   },
 });
 
@@ -68,7 +73,6 @@ export const listThreads = storeQuery({
   }),
   output: page('ThreadPage', storedThread),
   answer: 'A page of threads.',
-  errors: [],
   async run({ threads }, { cursor, ...query }) {
     const found = await threads.list({ ...query, after: fromCursor('threads', chronologicalCursor, cursor) });
     const { next } = found;
@@ -89,11 +93,7 @@ export const showThread = storeQuery({
   output: storedThread,
   answer: 'The thread.',
   errors: ['THREAD_NOT_FOUND'],
-  async run({ threads }, { id }) {
-    const stored = await threads.find(id);
-    if (stored === undefined) throw ThreadNotFound(id);
-    return toThread(stored);
-  },
+  run: (stores, { id }) => readThread(stores, id),
 });
 
 export const closeThread = operation({
@@ -111,12 +111,10 @@ export const closeThread = operation({
     const stored = await threads.find(id);
     return stored && { agents: stored.participants, are: 'the participants of the thread' };
   },
-  changes: ({ id: object }, caller) => (isAgent(caller) ? undefined : { action: 'thread.close', object }),
+  changes: unlessAgent(({ id: object }) => ({ action: 'thread.close', object })),
   async run({ client }, { id }) {
     await client.threads.close(id);
-    const stored = await client.instance.ports.threads.find(id);
-    if (stored === undefined) throw ThreadNotFound(id);
-    return toThread(stored);
+    return readThread(client.instance.ports, id);
   },
 });
 
@@ -174,7 +172,6 @@ export const unreadMessages = operation({
   input: z.strictObject(pageQuery),
   output: messagePage,
   answer: 'A page of messages, oldest first within each thread.',
-  errors: [],
   async run({ client }, { limit, cursor }) {
     const place = chronologicalCursor.extend({ number: z.int().min(1) });
     const after = fromCursor('unread', place, cursor);

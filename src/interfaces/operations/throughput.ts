@@ -29,7 +29,6 @@ export const showThroughput = storeQuery({
   }),
   output: gives('Throughput', throughput),
   answer: 'The numbers by minute.',
-  errors: [],
   async run({ throughput: store, now }, { since, until, capability }) {
     const nowMs = await now();
     const toMs = Math.min(nowMs, until === undefined ? nowMs : Date.parse(until));
@@ -62,7 +61,6 @@ export const showCharts = storeQuery({
   }),
   output: gives('Charts', charts),
   answer: 'The figures by period.',
-  errors: [],
   async run({ throughput: store, now }, query) {
     const { range, by, only } = query;
     if (only !== undefined && by === undefined) throw InvalidInput('The query', 'only: it requires `by`');

@@ -62,7 +62,6 @@ export const listTriggers = storeQuery({
   input: z.strictObject(pageQuery),
   output: page('TriggerPage', stored),
   answer: 'A page of triggers.',
-  errors: [],
   async run(stores, at) {
     const stored = pageByKey('triggers', await stores.triggers.list(), ({ spec }) => spec.name, at);
     return { ...stored, items: await viewsOf(stores, stored.items) };

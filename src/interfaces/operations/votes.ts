@@ -7,7 +7,7 @@ import { requireAccess } from '../../core/permissions.js';
 import { ballotSpec, vote, voteSpec } from '../../core/ports/votes/contract.js';
 import { toVote } from '../../modules/collaboration/votes/client.js';
 import { VoteNotFound } from '../../modules/collaboration/votes/errors.js';
-import { isAgent, operation, storeQuery } from './operation.js';
+import { isAgent, operation, storeQuery, unlessAgent } from './operation.js';
 
 const stored = gives('Vote', vote);
 const params = z.strictObject({ vote_id: runId });
@@ -52,7 +52,6 @@ export const listVotes = storeQuery({
   }),
   output: page('VotePage', stored),
   answer: 'A page of votes, without their ballots.',
-  errors: [],
   async run({ votes }, { open, limit, cursor }) {
     const after = fromCursor('votes', chronologicalCursor, cursor);
     const found = await votes.list({ isOpen: open === true, after, limit });
@@ -77,7 +76,6 @@ const waitingVotes = operation({
   input: z.strictObject({ limit: pageQuery.limit.unwrap().optional().meta({ description: 'Default: all of them.' }) }),
   output: gives('WaitingVotes', z.strictObject({ items: z.array(stored) })),
   answer: 'The votes.',
-  errors: [],
   run: async ({ client }, { limit }) => ({ items: [...(await client.votes.waiting({ limit }))] }),
 });
 
@@ -141,7 +139,7 @@ export const castBallot = operation({
   answer: 'The ballot was counted.',
   errors: ['VOTE_NOT_FOUND', 'NOT_A_VOTER', 'BALLOT_CAST', 'VOTE_OVER'],
   // Omits the choice, which is hidden until the vote has ended.
-  changes: ({ vote_id: object }, caller) => (isAgent(caller) ? undefined : { action: 'vote.cast', object }),
+  changes: unlessAgent(({ vote_id: object }) => ({ action: 'vote.cast', object })),
   run: ({ client }, { vote_id: id, ...ballot }) => client.votes.cast(id, ballot),
 });
 

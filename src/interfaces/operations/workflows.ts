@@ -114,7 +114,6 @@ export const listWorkflows = storeQuery({
   }),
   output: page('WorkflowPage', stored),
   answer: 'A page of workflows.',
-  errors: [],
   async run(stores, { type, tenant, id, limit, cursor, ...filter }) {
     if (tenant !== undefined && id === undefined) {
       const from = fromCursor('workflows', placeOfTask, cursor);
@@ -348,7 +347,6 @@ const postOrStartWorkflow = operation({
   output: gives('Conversation', z.strictObject({ workflow_id: taskId })),
   answer: 'The id of the workflow that received the message.',
   idempotency: REPEATED_MESSAGE,
-  errors: [],
   capabilities: ({ type }) => [type],
   changes: unlessAgent(({ type, key, inbox }) => ({ action: 'workflow.post', object: type, details: { key, inbox } })),
   async run({ client, idempotencyKey, origin }, { type, key, input, inbox, data, tenant: named, ...root }) {

@@ -26,7 +26,6 @@ export const healthRoutes: readonly Route[] = [
     description: 'Does not check RabbitMQ or Redis, because restarting Muster does not help during their outages.',
     role: 'anyone',
     responses: { 200: { description: 'The process is alive.', schema: alive } },
-    errors: [],
     handle: async ({ client }) => ok(probesOf(client.instance).alive().body),
   }),
   route({
@@ -53,7 +52,6 @@ export const healthRoutes: readonly Route[] = [
         schema: ready,
       },
     },
-    errors: [],
     async handle({ client, query }) {
       const { ok: isReady, body } = await probesOf(client.instance, query.needs).ready();
       return { status: isReady ? 200 : 503, body };
@@ -68,7 +66,6 @@ export const healthRoutes: readonly Route[] = [
     role: 'viewer',
     headers: { accept: 'Selects the format: OpenMetrics if it is listed, otherwise the older Prometheus text format.' },
     responses: { 200: { description: 'The metrics.', content: 'text/plain; version=0.0.4; charset=utf-8' } },
-    errors: [],
     async handle({ services, headers }) {
       const { contentType, text } = await services.metrics.expose(String(headers.accept ?? ''));
       return { status: 200, body: text, headers: { 'content-type': contentType, vary: 'accept' } };

@@ -32,7 +32,6 @@ const callMcp = route({
     404: error,
     406: error,
   },
-  errors: [],
   handle: async (call) => load().serveMcpRequest(call),
 });
 

@@ -16,7 +16,6 @@ export const showCaller = route({
   summary: "Show the caller's identity and permissions",
   role: 'viewer',
   responses: { 200: { description: 'The caller.', schema: gives('Caller', caller) } },
-  errors: [],
   async handle({ principal, client, services: { authenticator }, headers, address }) {
     const { kind, label, roles, agent, capabilities, scope, expiresAt } = principal;
     return ok({

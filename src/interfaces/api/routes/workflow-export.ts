@@ -41,7 +41,6 @@ export const exportWorkflows = route({
   responses: {
     200: { description: 'The workflows. A response without an end line is incomplete.', content: NDJSON_TYPE },
   },
-  errors: [],
   async handle({ client: { instance }, principal, query: { type, phase, id, ...rest }, signal }) {
     const { ports, config } = instance;
     const source = storedRecords(ports, { config, scope: principal.scope, signal });
