@@ -9,6 +9,9 @@ export type Args = readonly (string | undefined)[];
 export type Action = (output: Output, words: Args, options: Options) => Promise<number | undefined> | Promise<void>;
 
 export class Command extends BaseCommand {
+  declare readonly commands: readonly Command[];
+  declare parent: Command | null;
+
   /** On the program: the exit code of the command that ran. */
   exitCode = 0;
 
@@ -34,7 +37,7 @@ export class Command extends BaseCommand {
 }
 
 function rootOf(command: Command): Command {
-  return command.parent === null ? command : rootOf(command.parent as Command);
+  return command.parent === null ? command : rootOf(command.parent);
 }
 
 /** Parser for a repeatable option: collects its values in an array. */

@@ -20,7 +20,7 @@ export function registerOperationCommands(program: Command, words?: readonly str
 }
 
 function findCommand(parent: Command, name: string): Command | undefined {
-  return parent.commands.find((command) => command.name() === name) as Command | undefined;
+  return parent.commands.find((command) => command.name() === name);
 }
 
 /** Whether the typed command is in this group, and is not fully defined yet. */
