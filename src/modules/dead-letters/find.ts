@@ -1,18 +1,16 @@
 // Finds, reads and discards dead letters, and declares what all dead-letter operations share.
 
-import type { Bus, IncomingMessage } from '../../base/bus/port.js';
+import type { IncomingMessage } from '../../base/bus/port.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { decompressed, withPlainBody } from '../../base/json/body.js';
-import type { Clock, Names, Random } from '../../base/time/clock.js';
 import type { Values } from '../../core/data/values/values.js';
 import type { Emitter } from '../../core/emitter.js';
-import type { CoreInstance } from '../../core/instance.js';
-import type { Journal, NewJournalEntry } from '../../core/journal/store.js';
+import type { CorePorts } from '../../core/instance.js';
+import type { NewJournalEntry } from '../../core/journal/store.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
-import { type DeadLetterStore, type EditedBody, keyOf, type LetterRange } from '../../core/queue/dead-letters/store.js';
+import { type EditedBody, keyOf, type LetterRange } from '../../core/queue/dead-letters/store.js';
 import { MAX_EXAMINED } from '../../core/queue/deliver/read-message.js';
 import type { Outcomes } from '../../core/queue/waits/outcomes.js';
-import type { AgentStore } from '../../core/registry/store.js';
 import type { TaskStore } from '../../core/stores.js';
 import type { Reports } from '../../core/tasks/bus-only/reports.js';
 import type { TaskCommands } from '../../core/tasks/commands.js';
@@ -21,18 +19,9 @@ import { containsText, type LetterFilter, matches, namesOf } from './rules/filte
 import { nameOf, scanQueue } from './scan-queue.js';
 import { type Visit, type WalkOptions, walkQueue } from './walk.js';
 
-export interface LetterDeps {
-  readonly bus: Bus;
-  readonly tasks: TaskStore;
-  readonly agents: AgentStore;
-  readonly workflows: CoreInstance['ports']['workflows'];
-  readonly turns: CoreInstance['ports']['turns'];
-  readonly schedules: CoreInstance['ports']['schedules'];
-  readonly letters: DeadLetterStore;
-  readonly journal: Journal;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly names: Names;
+export interface LetterDeps
+  extends Pick<CorePorts, 'tasks' | 'agents' | 'workflows' | 'turns' | 'schedules' | 'letters' | 'journal'>,
+    Pick<CorePorts, 'bus' | 'clock' | 'random' | 'names'> {
   readonly emitter: Emitter;
   readonly taskCommands: TaskCommands;
   readonly outcomes: Outcomes;

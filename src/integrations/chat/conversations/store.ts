@@ -1,7 +1,8 @@
 // The interface of the store for conversations. A conversation is a numbered list of turns.
+import type { z } from 'zod';
 import type { Page } from '../../../base/paging.js';
 import type { Cancel } from '../../../base/time/clock.js';
-import type { Conversation, Turn, TurnState } from './contract.js';
+import type { Conversation, conversationQuery, Turn, TurnState } from './contract.js';
 
 export type ConversationName = Pick<Conversation, 'id' | 'chat' | 'tenant' | 'owner' | 'key'>;
 export type NewTurn = Pick<Turn, 'task' | 'user' | 'question' | 'answer' | 'submission'>;
@@ -24,13 +25,7 @@ export interface TurnQuery {
   readonly withReplaced?: boolean | undefined;
 }
 
-export interface ConversationQuery {
-  readonly chat?: string | undefined;
-  readonly tenant?: string | undefined;
-  readonly owner?: string | undefined;
-  readonly cursor?: string | undefined;
-  readonly limit: number;
-}
+export type ConversationQuery = z.output<typeof conversationQuery>;
 
 /**
  * Each method is atomic and safe to retry, and rejects with STORE_UNAVAILABLE if the outcome is unknown. Its cost does

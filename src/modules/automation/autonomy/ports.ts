@@ -1,30 +1,20 @@
 // What automatic approvals and routing need from the process. app/ supplies it.
 
-import type { Clock } from '../../../base/time/clock.js';
-import type { Emitter } from '../../../core/emitter.js';
-import type { PendingWork } from '../../../core/pending-work.js';
-import type { Registry } from '../../../core/registry/registry.js';
-import type { ScheduleStore } from '../../../core/schedules/store.js';
-import type { TaskStore } from '../../../core/stores.js';
-import type { TaskCommands } from '../../../core/tasks/commands.js';
+import type { CoreInstance, ProcessPorts } from '../../../core/instance.js';
+import type { PendingWork, WorkKind } from '../../../core/pending-work.js';
+import type { CoreStores } from '../../../core/stores.js';
 import type { RiskStore } from './risk/store.js';
 import type { RoutingStore } from './routing/store.js';
 import type { AutonomyStore } from './store.js';
 
-export interface AutonomyStores {
+export interface AutonomyStores extends CoreStores {
   readonly autonomy: AutonomyStore;
   readonly risks: RiskStore;
   readonly routing: RoutingStore;
-  readonly schedules: ScheduleStore;
-  readonly tasks: TaskStore;
   /** @internal */
-  readonly pendingWork?: PendingWork<'risks'> | undefined;
+  readonly pendingWork?: PendingWork<WorkKind | 'risks'> | undefined;
 }
 
-export interface AutonomyHost {
-  readonly ports: AutonomyStores & { readonly clock: Clock };
-  readonly emitter: Emitter;
-  readonly taskCommands: TaskCommands;
-  readonly isLeader: boolean;
-  agents(): Promise<Registry>;
+export interface AutonomyHost extends CoreInstance {
+  readonly ports: AutonomyStores & ProcessPorts;
 }

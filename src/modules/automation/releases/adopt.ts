@@ -1,15 +1,16 @@
 // Pins the workflows that began without a release to the oldest release, once their own agents are gone. That release is
 // then needed until they end or are moved.
+
+import type { CoreInstance } from '../../../core/instance.js';
 import { isReady, recordOf, takersOf } from '../../../core/policies/releases/rules.js';
 import { versionOf } from '../../../core/workflows/histories/rules.js';
 import type { StoredWorkflow } from '../../../core/workflows/histories/store.js';
 import { batches } from './move.js';
-import type { ReleaseHost } from './ports.js';
 import type { Snapshot } from './read.js';
 import { repin } from './repin.js';
 
 /** The function reads all unfinished workflows, but only when the agents of a further capability all have a release. */
-export function adopter(instance: ReleaseHost): (snapshot: Snapshot, signal: AbortSignal) => Promise<void> {
+export function adopter(instance: CoreInstance): (snapshot: Snapshot, signal: AbortSignal) => Promise<void> {
   const { workflows } = instance.ports;
   const done = new Set<string>();
   return async (snapshot, signal) => {
@@ -31,7 +32,7 @@ export function adopter(instance: ReleaseHost): (snapshot: Snapshot, signal: Abo
   };
 }
 
-async function adopt(instance: ReleaseHost, { records, agents }: Snapshot, history: StoredWorkflow): Promise<void> {
+async function adopt(instance: CoreInstance, { records, agents }: Snapshot, history: StoredWorkflow): Promise<void> {
   const task = history.release === undefined ? await instance.ports.tasks.find(history.id) : undefined;
   if (task === undefined || (task.release ?? task.assigned_to ?? task.finished_at) !== undefined) return;
   const { id, capability, attempt, requires = [] } = task;

@@ -1,10 +1,10 @@
 // client.releases: lists releases, shifts new work between them, and moves their pinned work.
 
 import { checkOptions } from '../../../base/validation/options.js';
+import type { CoreInstance } from '../../../core/instance.js';
 import type { MoveReport, Release, ReleaseDetails } from './contract.js';
 import { promoteRelease, rollBackRelease } from './manage.js';
 import { moveRelease } from './move.js';
-import type { ReleaseHost } from './ports.js';
 import { readRelease, readReleases } from './read.js';
 import { type Requester, remoteChecker } from './remote-checker.js';
 
@@ -41,11 +41,11 @@ export interface MoveOptions {
 
 /** The releases of the fleet's code, as `client.releases`. See docs/guides/releases.md. */
 export class Releases {
-  readonly #instance: ReleaseHost;
+  readonly #instance: CoreInstance;
   readonly #client: Requester & { readonly identity: string };
 
   /** Use client.releases. */
-  constructor(instance: ReleaseHost, client: Requester & { readonly identity: string }) {
+  constructor(instance: CoreInstance, client: Requester & { readonly identity: string }) {
     this.#instance = instance;
     this.#client = client;
   }

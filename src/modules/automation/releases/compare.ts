@@ -10,10 +10,10 @@ import type { Ranked } from '../../../core/policies/releases/rules.js';
 import { draw } from '../../../core/policies/routing/draw.js';
 import type { TaskCursor } from '../../../core/queue/task/lookup.js';
 import { hasUndoKey } from '../../../core/queue/task/rules/of-workflow.js';
+import type { CoreStores } from '../../../core/stores.js';
 import type { Task } from '../../../core/tasks/contract.js';
 import type { Comparison, Side } from './contract.js';
 import { median, type Request, sideOf } from './judge.js';
-import type { ReleaseStores } from './ports.js';
 
 const PAGE = 500;
 const MAX_PAGES = 40;
@@ -24,7 +24,7 @@ const OVERDUE_MS = 60_000;
 const OVERDUE_RATIO = 10;
 const ACTIVE: readonly Task['status'][] = ['ready', 'dispatched', 'running'];
 
-type Source = Pick<ReleaseStores, 'tasks' | 'costs' | 'breakers' | 'schedules'>;
+type Source = Pick<CoreStores, 'tasks' | 'costs' | 'breakers' | 'schedules'>;
 
 interface Sample {
   readonly against: string | undefined;

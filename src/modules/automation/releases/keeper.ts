@@ -3,12 +3,12 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { repeat, type Service } from '../../../base/async/service.js';
+import type { CoreInstance } from '../../../core/instance.js';
 import type { ReleaseRecord } from '../../../core/policies/releases/store.js';
 import { adopter } from './adopt.js';
 import { breachOf } from './judge.js';
 import { rollBackRelease } from './manage.js';
 import { noteOf } from './note.js';
-import type { ReleaseHost } from './ports.js';
 import { readComparisons, readSnapshot, type Snapshot } from './read.js';
 import { supersededAt } from './rules.js';
 import { hasUnstartedWork } from './waiting.js';
@@ -18,7 +18,7 @@ const INTERVAL_MS = 10_000;
 const KEPT_MS = 7 * 86_400_000;
 const UNUSED_MS = 3_600_000;
 
-export function releaseKeeper(instance: ReleaseHost): Service {
+export function releaseKeeper(instance: CoreInstance): Service {
   const { ports, emitter } = instance;
   /** By release, on the store's clock. */
   let unusedSince = new Map<string, number>();
@@ -57,7 +57,7 @@ export function releaseKeeper(instance: ReleaseHost): Service {
   return repeat('releases', turn, { clock: ports.clock, emitter, everyMs: INTERVAL_MS, reportsOnce: true });
 }
 
-async function judge(instance: ReleaseHost, snapshot: Snapshot, record: ReleaseRecord): Promise<void> {
+async function judge(instance: CoreInstance, snapshot: Snapshot, record: ReleaseRecord): Promise<void> {
   const { name } = record;
   const rule = noteOf(record).rollbackIf;
   if (rule === undefined) return;

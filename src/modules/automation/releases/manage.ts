@@ -4,6 +4,7 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { releaseName } from '../../../base/names.js';
 import { isoTime } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
+import type { CoreInstance } from '../../../core/instance.js';
 import { type JournalAction, recorded } from '../../../core/journal/record.js';
 import { capabilityOf } from '../../../core/policies/breakers/rules.js';
 import { takersOf, takesNewWork } from '../../../core/policies/releases/rules.js';
@@ -11,10 +12,9 @@ import type { PromotionScope, ReleaseRecord } from '../../../core/policies/relea
 import { promotion, type Release, type rollbackOptions } from './contract.js';
 import { ReleaseNotFound } from './errors.js';
 import { type Note, noteText } from './note.js';
-import type { ReleaseHost } from './ports.js';
 import { readSnapshot } from './read.js';
 
-type Deps = Pick<ReleaseHost, 'ports' | 'emitter'>;
+type Deps = Pick<CoreInstance, 'ports' | 'emitter'>;
 
 export async function promoteRelease(
   deps: Deps,

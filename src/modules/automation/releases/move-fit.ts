@@ -3,6 +3,7 @@
 import { errorMessage } from '../../../base/errors/record.js';
 import { splitTaskId } from '../../../base/names.js';
 import { redactText } from '../../../base/telemetry/redact.js';
+import type { CoreInstance } from '../../../core/instance.js';
 import { isReady, releaseOf, standingOf } from '../../../core/policies/releases/rules.js';
 import type { OpenRun } from '../../../core/policies/releases/store.js';
 import type { AgentRecord } from '../../../core/registry/contract.js';
@@ -10,7 +11,6 @@ import type { Task } from '../../../core/tasks/contract.js';
 import { versionOf } from '../../../core/workflows/histories/rules.js';
 import { schemaChecks } from '../../dead-letters/schema.js';
 import type { Stay, Verdicts } from './contract.js';
-import type { ReleaseHost } from './ports.js';
 import type { Snapshot } from './read.js';
 
 /** A pinned task, as it was before the check. */
@@ -33,7 +33,7 @@ export interface Checker {
 }
 
 export interface MoveContext extends Pick<Snapshot, 'records' | 'agents'> {
-  readonly instance: ReleaseHost;
+  readonly instance: CoreInstance;
   readonly from: string;
   readonly to: string | undefined;
   /** The runs that have begun on the release. Only a forced move takes them along. */
@@ -156,7 +156,7 @@ function targetOf(
 
 /** For a plain handler of an HTTP agent, which has published its schema. */
 async function inputRefusal(
-  { ports, values }: ReleaseHost,
+  { ports, values }: CoreInstance,
   { id, capability }: Candidate,
   agents: readonly AgentRecord[],
 ): Promise<Refusal | undefined> {

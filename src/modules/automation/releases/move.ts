@@ -6,13 +6,13 @@ import type { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { releaseName } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
+import type { CoreInstance } from '../../../core/instance.js';
 import { recorded } from '../../../core/journal/record.js';
 import type { OpenRun } from '../../../core/policies/releases/store.js';
 import { undoneBy } from '../../../core/queue/task/rules/of-workflow.js';
 import { type MoveReport, moveOptions, type Stay } from './contract.js';
 import { ReleaseNotFound, ReleaseNotReady } from './errors.js';
 import { type Candidate, type Checker, type Decision, decide, decideRun, type MoveContext } from './move-fit.js';
-import type { ReleaseHost } from './ports.js';
 import { readSnapshot } from './read.js';
 import { repin } from './repin.js';
 
@@ -24,7 +24,7 @@ const NO_RELEASE = '(none)';
 type Options = z.output<typeof moveOptions>;
 
 export async function moveRelease(
-  instance: ReleaseHost,
+  instance: CoreInstance,
   from: string,
   given: Options,
   {
@@ -63,7 +63,7 @@ export async function moveRelease(
   }));
 }
 
-async function readPinned({ ports }: ReleaseHost, release: string): Promise<Map<string, Candidate>> {
+async function readPinned({ ports }: CoreInstance, release: string): Promise<Map<string, Candidate>> {
   const found = new Map<string, Candidate>();
   let cursor: string | undefined;
   do {

@@ -3,16 +3,16 @@
 import { standingAmong, takersOf } from '../../../core/policies/releases/rules.js';
 import type { ReleaseRecord } from '../../../core/policies/releases/store.js';
 import type { AgentRecord } from '../../../core/registry/contract.js';
+import type { CoreStores } from '../../../core/stores.js';
 import { compareCanary } from './compare.js';
 import type { Comparison, Release, ReleaseDetails, ServiceRelease } from './contract.js';
 import { ReleaseNotFound } from './errors.js';
 import { noteOf } from './note.js';
-import type { ReleaseStores } from './ports.js';
 import { statesOf, summaryOf } from './rules.js';
 import { awaitedServices } from './waiting.js';
 import { readWork } from './work.js';
 
-type Source = Pick<ReleaseStores, 'releases' | 'agents' | 'tasks' | 'costs' | 'breakers' | 'schedules'>;
+type Source = Pick<CoreStores, 'releases' | 'agents' | 'tasks' | 'costs' | 'breakers' | 'schedules'>;
 
 export interface Snapshot {
   readonly records: readonly ReleaseRecord[];

@@ -1,10 +1,11 @@
 // Changes the pin of a task, and the copy from which the task is recovered after a loss of Redis.
+
+import type { CoreInstance } from '../../../core/instance.js';
 import type { Repin } from '../../../core/policies/releases/pin-store.js';
-import type { ReleaseHost } from './ports.js';
 
 /** Resolves to false if the task has changed. The copy comes first, so that an interrupted call can be repeated. */
 export async function repin(
-  { ports: { tasks, workflows }, taskCommands }: ReleaseHost,
+  { ports: { tasks, workflows }, taskCommands }: CoreInstance,
   request: Repin,
 ): Promise<boolean> {
   const copy = async (release: string | null = null): Promise<void> => {

@@ -7,14 +7,14 @@ import { sharesOfNewWork } from '../../../core/policies/routing/fitting.js';
 import { hasRejected } from '../../../core/policies/routing/rules.js';
 import type { TaskCursor } from '../../../core/queue/task/lookup.js';
 import { type AgentRecord, isProcessOf } from '../../../core/registry/contract.js';
+import type { CoreStores } from '../../../core/stores.js';
 import { schemaChecks } from '../../dead-letters/schema.js';
-import type { ReleaseStores } from './ports.js';
 import { supersededAt } from './rules.js';
 
 /** The inputs that are checked in each group. */
 const MAX_INPUTS = 200;
 
-type Source = Pick<ReleaseStores, 'tasks'>;
+type Source = Pick<CoreStores, 'tasks'>;
 
 interface Fleet {
   readonly records: readonly ReleaseRecord[];

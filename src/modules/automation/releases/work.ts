@@ -1,6 +1,6 @@
 // Reads the unfinished work of each service of a release.
 import type { ReleaseRecord } from '../../../core/policies/releases/store.js';
-import type { ReleaseStores } from './ports.js';
+import type { CoreStores } from '../../../core/stores.js';
 
 /** How many pinned tasks and runs of a release are attributed to its services. */
 const MAX_READ = 1000;
@@ -14,7 +14,7 @@ export interface Work {
   readonly isUncertain: boolean;
 }
 
-type Source = Pick<ReleaseStores, 'releases'>;
+type Source = Pick<CoreStores, 'releases'>;
 
 export async function readWork(stores: Source, records: readonly ReleaseRecord[]): Promise<Map<ReleaseRecord, Work>> {
   const names = [...new Set(records.map(({ name }) => name))];

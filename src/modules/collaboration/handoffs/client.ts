@@ -22,8 +22,8 @@ import { isProcessOf } from '../../../core/registry/contract.js';
 import type { Transfer } from '../../../core/tasks/effects/store.js';
 import { Threads } from '../threads/client.js';
 import { MAX_METADATA } from '../threads/contract.js';
+import type { ThreadHost } from '../threads/ports.js';
 import { HandoffNotFound, HandoffOver, NotAsked, TooManyHandoffs } from './errors.js';
-import type { HandoffHost } from './ports.js';
 
 /** The stored JSON of a request and its response. */
 type Request = HandoffTerms & { readonly from: string; readonly at: string };
@@ -57,14 +57,14 @@ export interface HandoffAsked {
 
 /** Transfers of running tasks, as `client.handoffs`. See docs/guides/collaboration.md. */
 export class Handoffs {
-  readonly #instance: HandoffHost;
+  readonly #instance: ThreadHost;
   readonly #identity: string;
   readonly #calls: Calls;
   readonly #callerContext: CallerContext;
 
   /** Use client.handoffs. `identity`: the name under which requests are accepted or declined. */
   constructor(
-    instance: HandoffHost,
+    instance: ThreadHost,
     identity: string,
     calls: Calls = directCalls,
     callerContext = new CallerContext(instance.ports.tasks, {}),

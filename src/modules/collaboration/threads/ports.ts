@@ -1,27 +1,13 @@
 // What threads need from the process. app/ supplies it.
 
-import type { Middleware } from '../../../base/middleware.js';
-import type { Config } from '../../../base/process/config.js';
-import type { Clock, Names } from '../../../base/time/clock.js';
-import type { Emitter } from '../../../core/emitter.js';
-import type { Listeners } from '../../../core/messaging/events/listeners.js';
-import type { RetentionStore } from '../../../core/ports/retention/store.js';
+import type { CoreInstance, ProcessPorts } from '../../../core/instance.js';
+import type { CoreStores } from '../../../core/stores.js';
 import type { ThreadStore } from './store.js';
 
-export interface ThreadStores {
+export interface ThreadStores extends CoreStores {
   readonly threads: ThreadStore;
-  readonly retention: RetentionStore;
 }
 
-export interface ThreadHost {
-  readonly ports: ThreadStores & {
-    readonly clock: Clock;
-    readonly names: Names;
-    readonly middleware?: readonly Middleware[] | undefined;
-  };
-  readonly config: Config;
-  readonly emitter: Emitter;
-  readonly listeners: Listeners;
-  /** Aborts when the process closes. */
-  readonly ending: AbortSignal;
+export interface ThreadHost extends CoreInstance {
+  readonly ports: ThreadStores & ProcessPorts;
 }

@@ -1,29 +1,20 @@
 // Puts the archive behind the stores of one partition, so that their callers cannot tell where a tree is.
 
-import type { Redis } from 'ioredis';
 import { overlay } from '../../../base/overlay.js';
-import type { Postgres } from '../../../base/postgres/client.js';
 import type { OutputStore } from '../../../core/data/output/store.js';
 import { toStoredBudget } from '../../../core/policies/budgets/fields.js';
 import type { BudgetStore } from '../../../core/policies/budgets/store.js';
 import { rowsOfTask, toStepRow } from '../../../core/policies/costs/redis-store.js';
 import { totalOf } from '../../../core/policies/costs/rules.js';
 import type { CostStore } from '../../../core/policies/costs/store.js';
-import type { RecoveryStore } from '../../../core/ports/recovery/store.js';
 import { ArchiveAccess } from './access.js';
-import { PostgresArchive } from './archive.js';
+import { type ArchiveDeps, PostgresArchive } from './archive.js';
 import { ArchiveLists } from './lists.js';
-import type { ArchiveKeys, ArchiveStores } from './ports.js';
+import type { ArchiveStores } from './ports.js';
 import type { TreeLine } from './record.js';
 import { withArchivedTasks } from './tasks.js';
 
-export interface ArchiveConnections {
-  readonly redis: Redis;
-  readonly keys: ArchiveKeys;
-  readonly postgres: Postgres;
-  readonly partition: number;
-  readonly recovery: RecoveryStore;
-}
+export type ArchiveConnections = Omit<ArchiveDeps, 'tasks' | 'retentionMs'>;
 
 export function withArchive<All extends ArchiveStores>(stores: All, connections: ArchiveConnections): All {
   const archive = new PostgresArchive({

@@ -2,11 +2,11 @@
 // adds partitions, some agents do not know them yet.
 
 import { repeat, type Service } from '../../../base/async/service.js';
-import type { PartitionHost } from './ports.js';
+import type { CoreInstance } from '../../../core/instance.js';
 
 const INTERVAL_MS = 10_000;
 
-export function partitionExtender({ ports, emitter }: PartitionHost): Service[] {
+export function partitionExtender({ ports, emitter }: CoreInstance): Service[] {
   const { partitions, clock } = ports;
   if (partitions === undefined) return [];
   // Delay the first iteration, so that agents that start at the same time have registered.

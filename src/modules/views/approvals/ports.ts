@@ -1,15 +1,10 @@
-// What the approvals inbox needs from the process. app/ supplies it.
-
-import type { Journal } from '../../../core/journal/store.js';
-import type { Reading, TaskStore } from '../../../core/stores.js';
+import type { CoreStores, Reading } from '../../../core/stores.js';
 import type { SessionStore } from '../../collaboration/sessions/store.js';
 import type { OverviewStore } from '../overview/store.js';
 
-export interface InboxStores {
-  readonly tasks: TaskStore;
+export interface InboxStores extends CoreStores {
   readonly sessions: SessionStore;
   readonly overviews: OverviewStore;
-  readonly journal: Journal;
 }
 
 export interface InboxReader extends InboxStores, Reading {}

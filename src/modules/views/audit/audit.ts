@@ -1,14 +1,7 @@
-// The audit checks every stored task and run against the invariants in rules/invariants.ts, and compares the broker's
-// queues with the store. It reads incrementally while tasks keep running, so a task may look inconsistent for a moment.
-// Each suspect is therefore read twice more before it is reported as drift.
-
-import type { Bus } from '../../../base/bus/port.js';
-import { type Clock, sleep } from '../../../base/time/clock.js';
+import { sleep } from '../../../base/time/clock.js';
 import type { Emitter } from '../../../core/emitter.js';
-import type { DeadLetterStore } from '../../../core/queue/dead-letters/store.js';
+import type { CorePorts } from '../../../core/instance.js';
 import { isConfirmed } from '../../../core/queue/deliver/rules/outbox.js';
-import type { AgentStore } from '../../../core/registry/store.js';
-import type { TaskStore } from '../../../core/stores.js';
 import type { TaskCommands } from '../../../core/tasks/commands.js';
 import { LetterAudit } from './letters.js';
 import { auditQueues } from './queues.js';
@@ -27,16 +20,12 @@ export interface WorkflowAudit {
   recover(id: string): Promise<boolean>;
 }
 
-export interface AuditDeps {
+export interface AuditDeps extends Pick<CorePorts, 'tasks' | 'agents' | 'letters' | 'bus' | 'clock'> {
   readonly store: AuditStore;
-  readonly tasks: TaskStore;
-  readonly agents: AgentStore;
-  readonly letters: DeadLetterStore;
   readonly workflows: WorkflowAudit;
   /** Scans a dead-letter queue, and requests republication of dead letters whose messages are missing. */
   readonly repairLetterQueue: (queue: string) => Promise<void>;
-  readonly bus: Bus;
-  readonly clock: Clock;
+
   readonly taskCommands: TaskCommands;
   readonly emitter: Emitter;
   readonly prefix: string;

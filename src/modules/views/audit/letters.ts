@@ -3,24 +3,14 @@
 // mismatches are rechecked later. While the indexer has a backlog, a missing dead letter may be in it: the backlog is
 // reported as `indexing`, and the audit is inconclusive.
 
-import type { Bus } from '../../../base/bus/port.js';
 import { lettersQueue, malformedQueue } from '../../../base/bus/topology.js';
-import { type Clock, sleep } from '../../../base/time/clock.js';
+import { sleep } from '../../../base/time/clock.js';
 import { messagesIn } from '../../../core/queue/dead-letters/message.js';
-import type { DeadLetterStore, LetterKey } from '../../../core/queue/dead-letters/store.js';
-import type { TaskStore } from '../../../core/stores.js';
+import type { LetterKey } from '../../../core/queue/dead-letters/store.js';
+import type { AuditDeps } from './audit.js';
 import type { Finding } from './rules/invariants.js';
 import { checkLetter, checkLetterQueue, expectedLetter, type LetterQueueCounts } from './rules/letter.js';
-import type { AuditStore, TaskSnapshot } from './store.js';
-
-export interface LetterDeps {
-  readonly store: AuditStore;
-  readonly tasks: Pick<TaskStore, 'unpublishedDeadLetters'>;
-  readonly letters: DeadLetterStore;
-  readonly bus: Bus;
-  readonly clock: Clock;
-  readonly prefix: string;
-}
+import type { TaskSnapshot } from './store.js';
 
 /** The broker's message count is up to five seconds old. The second pause lets the indexer finish a batch. */
 const PAUSES_MS = [6000, 1500];
@@ -30,7 +20,7 @@ const SYNC_MS = 36_000;
 const BATCH = 200;
 
 export class LetterAudit {
-  readonly #deps: LetterDeps;
+  readonly #deps: AuditDeps;
   /** By task: deaths that have no dead letter in the index. */
   readonly #deaths = new Map<string, LetterKey>();
   /** Dead letters in the index. */
@@ -38,7 +28,7 @@ export class LetterAudit {
   /** The indexer's backlog at the last check, which may contain the missing dead letters. */
   indexing = 0;
 
-  constructor(deps: LetterDeps) {
+  constructor(deps: AuditDeps) {
     this.#deps = deps;
   }
 

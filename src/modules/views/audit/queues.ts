@@ -2,22 +2,13 @@
 // Quorum queue counts are up to five seconds old, and an agent may have just received a message, so a shortfall is
 // reported only if it persists after a pause.
 
-import type { Bus } from '../../../base/bus/port.js';
 import { INBOX_READ_AHEAD, inboxQueue, rescueQueue, taskQueue, unroutedQueue } from '../../../base/bus/topology.js';
-import { type Clock, sleep } from '../../../base/time/clock.js';
+import { sleep } from '../../../base/time/clock.js';
 import type { AgentRecord } from '../../../core/registry/contract.js';
-import type { AgentStore } from '../../../core/registry/store.js';
+import type { AuditDeps } from './audit.js';
 import type { Finding } from './rules/invariants.js';
 import { checkQueue } from './rules/run.js';
-import type { AuditStore, UnclaimedTask } from './store.js';
-
-export interface QueueDeps {
-  readonly store: AuditStore;
-  readonly agents: AgentStore;
-  readonly bus: Bus;
-  readonly clock: Clock;
-  readonly prefix: string;
-}
+import type { UnclaimedTask } from './store.js';
 
 const LAG_MS = 6000;
 /** Upper bound on the time between an agent receiving a message and claiming its task. */
@@ -28,7 +19,7 @@ export function queueOf({ agent, capability, priority }: UnclaimedTask, prefix: 
 }
 
 export async function auditQueues(
-  deps: QueueDeps,
+  deps: AuditDeps,
   onProgress: (queues: number) => void,
 ): Promise<{ queues: number; findings: readonly Finding[] }> {
   const { store, clock } = deps;
@@ -47,7 +38,7 @@ export async function auditQueues(
 }
 
 async function checkQueues(
-  deps: QueueDeps,
+  deps: AuditDeps,
   before: number,
   only?: ReadonlySet<string>,
 ): Promise<{ queues: number; findings: Finding[] }> {
@@ -73,7 +64,7 @@ async function checkQueues(
 
 /** Upper bound on the messages for a queue's tasks, in queues and prefetched by agents. */
 async function countMessages(
-  { bus, prefix }: QueueDeps,
+  { bus, prefix }: AuditDeps,
   queue: string,
   { agent, capability }: UnclaimedTask,
   records: readonly AgentRecord[],
