@@ -1,4 +1,6 @@
 // Reads the conversations that level 0.2 has recorded without a key.
+
+import { groupBy } from '../../base/group-by.js';
 import { ANSWER_KEY } from './answer-key.js';
 import type { PastConversation } from './past.js';
 import type { Identity } from './records.js';
@@ -6,13 +8,8 @@ import type { Series } from './series.js';
 
 /** The names of the conversations that have called tools, and began with the same request as another. */
 export function twinsAmong(conversations: readonly PastConversation[]): Set<string> {
-  const byRequest = new Map<string, PastConversation[]>();
-  for (const past of conversations) {
-    if (past.digests === undefined || past.digests.keyed !== undefined) continue;
-    const request = past.digests.request ?? past.digests.all;
-    if (!byRequest.has(request)) byRequest.set(request, []);
-    byRequest.get(request)!.push(past);
-  }
+  const unkeyed = conversations.filter(({ digests }) => digests !== undefined && digests.keyed === undefined);
+  const byRequest = groupBy(unkeyed, ({ digests }) => digests!.request ?? digests!.all);
   const twins = [...byRequest.values()].filter((same) => same.length > 1 && same.some(({ callsTools }) => callsTools));
   return new Set(twins.flat().map(({ name }) => name));
 }

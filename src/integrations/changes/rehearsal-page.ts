@@ -3,6 +3,7 @@
 import { hash } from 'node:crypto';
 import { clip } from '../../base/clip.js';
 import { type Html, html } from '../../base/html.js';
+import { isRecord } from '../../base/is-record.js';
 import { canonical } from '../../base/json/digest.js';
 import { redactPayload } from '../../base/telemetry/redact.js';
 import { count, list } from '../../base/wording.js';
@@ -178,7 +179,7 @@ function callOf({ model, text, tools, cost, live }: RehearsedCall, isRehearsed: 
 function valueText(value: unknown): string {
   const json = (inner: unknown): string => JSON.stringify(inner, undefined, 2) ?? '';
   if (typeof value === 'string') return clip(value, MAX_TEXT);
-  const fields = typeof value === 'object' && value !== null && !Array.isArray(value) ? Object.entries(value) : [];
+  const fields = isRecord(value) ? Object.entries(value) : [];
   return clip(fields.map(([name, inner]) => `${name}: ${json(inner)}`).join('\n') || json(value), MAX_TEXT);
 }
 

@@ -1,5 +1,6 @@
 // The report of a rehearsal as text, for the terminal and for the failure of a test.
 import { clip } from '../../base/clip.js';
+import { groupBy } from '../../base/group-by.js';
 import { redactPayload } from '../../base/telemetry/redact.js';
 import { count } from '../../base/wording.js';
 import type { Group, RehearsalReport, RehearsedCase } from './contract.js';
@@ -52,18 +53,16 @@ const refusedLines = (cases: readonly RehearsedCase[]): string[] => [
 
 /** One case for each of the most frequent reasons. Cases that first differ at the same action have the same reason. */
 function reasonLines(cases: readonly RehearsedCase[]): string[] {
-  const alike = new Map<string, { readonly example: RehearsedCase; size: number }>();
-  for (const example of cases) {
-    const { actions, reason } = example.rehearsed;
+  const alike = groupBy(cases, ({ rehearsed: { actions, reason } }) => {
     const first = actions.find(({ difference }) => difference !== undefined);
-    const key = first === undefined ? reason : `${first.difference} ${first.name}`;
-    if (!alike.has(key)) alike.set(key, { example, size: 0 });
-    alike.get(key)!.size += 1;
-  }
-  const shown = [...alike.values()].sort((a, b) => b.size - a.size).slice(0, MAX_REASONS);
+    return first === undefined ? reason : `${first.difference} ${first.name}`;
+  });
+  const shown = [...alike.values()].sort((a, b) => b.length - a.length).slice(0, MAX_REASONS);
   return [
-    ...shown.flatMap(({ example, size }) => caseLines(example, size > 1 ? `and ${numberText(size - 1)} like it` : '')),
-    ...more(shown.reduce((rest, { size }) => rest - size, cases.length)),
+    ...shown.flatMap(([one, ...others]) =>
+      caseLines(one, others.length > 0 ? `and ${numberText(others.length)} like it` : ''),
+    ),
+    ...more(cases.length - shown.flat().length),
   ];
 }
 

@@ -1,5 +1,6 @@
 // The changes that a repair can apply to a task: cancel it, move it to another capability, or end its delay.
 import { propertyOf } from '../../base/errors/record.js';
+import { inBatches } from '../../base/in-batches.js';
 import { splitTaskId } from '../../base/names.js';
 import type { Scope } from '../../core/access/contract.js';
 import type { CoreInstance } from '../../core/instance.js';
@@ -87,8 +88,8 @@ function scopeCheck({ ports: { tasks } }: CoreInstance, scope: Scope): (task: Ta
 async function readPaths({ ports }: CoreInstance, tasks: readonly Task[]): Promise<Paths> {
   const children = tasks.filter(({ parent }) => parent !== undefined).map(({ id }) => id);
   const paths = new Map<string, readonly string[]>();
-  for (let from = 0; from < children.length; from += PAGE)
-    for (const { id, path } of await ports.tasks.findTreeTasks(children.slice(from, from + PAGE))) paths.set(id, path);
+  for (const some of inBatches(children, PAGE))
+    for (const { id, path } of await ports.tasks.findTreeTasks(some)) paths.set(id, path);
   return paths;
 }
 

@@ -1,4 +1,6 @@
 // Forecasts how many other tasks a cancellation would end through their failure rules.
+
+import { groupBy } from '../../base/group-by.js';
 import { joinTaskId, splitTaskId } from '../../base/names.js';
 import type { CoreInstance } from '../../core/instance.js';
 import type { Waitlisted } from '../../core/policies/backlog/waitlist/held.js';
@@ -39,13 +41,9 @@ export function countWaitlistedDependents({ entry, outlines }: Waitlisted): numb
 }
 
 function countReached(cancelled: readonly string[], edges: readonly Edge[]): number {
-  const dependents = new Map<string, string[]>();
-  for (const [dependency, dependent] of edges) {
-    if (!dependents.has(dependency)) dependents.set(dependency, []);
-    dependents.get(dependency)!.push(dependent);
-  }
+  const edgesFrom = groupBy(edges, ([dependency]) => dependency);
   const ended = new Set(cancelled);
   // The loop also visits the ids that it adds.
-  for (const id of ended) for (const dependent of dependents.get(id) ?? []) ended.add(dependent);
+  for (const id of ended) for (const [, dependent] of edgesFrom.get(id) ?? []) ended.add(dependent);
   return ended.size - cancelled.length;
 }

@@ -1,5 +1,6 @@
 // The canary of a replay: the first few dead letters, whose outcome decides whether the rest are replayed.
 
+import { deferred } from '../../base/async/deferred.js';
 import type { CoreInstance } from '../../core/instance.js';
 import type { TopicEvent } from '../../core/messaging/events/topics.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
@@ -40,21 +41,15 @@ export interface EventEnds {
 export async function watchEventEnds(instance: CoreInstance): Promise<EventEnds> {
   const { subscribe } =
     require('../../core/messaging/subscriptions/subscribe.js') as typeof import('../../core/messaging/subscriptions/subscribe.js');
-  const ends = new Map<string, { readonly end: Promise<End>; readonly resolve: (end: End) => void }>();
+  const ends = new Map<string, ReturnType<typeof deferred<End>>>();
   const entryOf = (id: string) => {
-    if (!ends.has(id)) {
-      let resolve = (_end: End): void => undefined;
-      const end = new Promise<End>((resolveEnd) => {
-        resolve = resolveEnd;
-      });
-      ends.set(id, { end, resolve });
-    }
+    if (!ends.has(id)) ends.set(id, deferred<End>());
     return ends.get(id)!;
   };
   const onEnd = ({ letter, error }: TopicEvent): void =>
     entryOf(String(letter)).resolve(error === undefined ? 'completed' : { failure: String(error) });
   const { cancel } = await subscribe(instance, ['subscription.replayed'], onEnd, {});
-  return { of: ({ id }) => entryOf(id).end, stop: cancel };
+  return { of: ({ id }) => entryOf(id).promise, stop: cancel };
 }
 
 /** Stops the replay unless every task completed in time. */

@@ -2,6 +2,8 @@
 
 import type { IncomingMessage } from '../../base/bus/port.js';
 import { InvalidInput } from '../../base/errors/errors.js';
+import { groupBy } from '../../base/group-by.js';
+import { inBatches } from '../../base/in-batches.js';
 import { decompressed, withPlainBody } from '../../base/json/body.js';
 import type { Values } from '../../core/data/values/values.js';
 import type { Emitter } from '../../core/emitter.js';
@@ -122,8 +124,7 @@ export async function readBodies(
   const { tasks, letters, maxPayload = MAX_EXAMINED } = deps;
   const queues = new Map<string, Map<string, DeadLetter>>();
   const edits = new Map<string, EditedBody>();
-  for (let from = 0; from < chosen.length; from += BATCH) {
-    const some = chosen.slice(from, from + BATCH);
+  for (const some of inBatches(chosen, BATCH)) {
     const edited = await letters.edited(some.map(({ id }) => id));
     const bodies = await Promise.all(
       some.map(({ id, task }) => edited.get(id)?.body ?? (task === undefined ? undefined : tasks.body(task))),
@@ -176,12 +177,8 @@ export async function removeMessages(
   settled: readonly MessageKey[],
   signal?: AbortSignal,
 ): Promise<void> {
-  const queues = new Map<string, Set<string>>();
-  for (const letter of settled) {
-    const wanted = queues.get(letter.queue) ?? new Set<string>();
-    queues.set(letter.queue, wanted.add(nameOf(letter)));
-  }
-  for (const [queue, wanted] of queues) {
+  for (const [queue, letters] of groupBy(settled, (letter) => letter.queue)) {
+    const wanted = new Set(letters.map((letter) => nameOf(letter)));
     const maxSeen = MIN_SEARCHED + SEARCHED_PER_MESSAGE * wanted.size;
     await scanQueue(deps, queue, { wanted, maxSeen, signal, maxWaitMs: CLEAR_MS });
   }

@@ -1,6 +1,7 @@
 // Finds the superseded ones among indexed dead letters, without reading their queues.
 
 import { errorRecord } from '../../base/errors/record.js';
+import { inBatches } from '../../base/in-batches.js';
 import { splitTaskId } from '../../base/names.js';
 import type { DeadLetter, Superseded } from '../../core/queue/dead-letters/contract.js';
 import { below } from '../../core/queue/dead-letters/entries.js';
@@ -33,8 +34,7 @@ export async function standingsOf(
   };
   const standings: Standing[] = [];
   try {
-    for (let from = 0; from < letters.length; from += BATCH_SIZE)
-      standings.push(...(await Promise.all(letters.slice(from, from + BATCH_SIZE).map(judge))));
+    for (const some of inBatches(letters, BATCH_SIZE)) standings.push(...(await Promise.all(some.map(judge))));
   } catch (error) {
     if (!isLenient || errorRecord(error).code !== 'STORE_UNAVAILABLE') throw error;
   }

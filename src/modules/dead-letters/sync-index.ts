@@ -5,6 +5,7 @@
 import { exponentialMs } from '../../base/async/backoff.js';
 import { repeat, type Service } from '../../base/async/service.js';
 import { deadLetterQueue, malformedQueue } from '../../base/bus/topology.js';
+import { inBatches } from '../../base/in-batches.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { keyOf, type LetterKey } from '../../core/queue/dead-letters/store.js';
 import type { TaskStore } from '../../core/stores.js';
@@ -125,10 +126,8 @@ export class IndexSync {
       const keys = [...missing.values()];
       const statuses = await letters.check(keys);
       const gone = keys.filter((_, i) => statuses[i] === 'known');
-      for (let from = 0; from < gone.length; from += REPUBLISH_BATCH_SIZE)
-        await Promise.all(
-          gone.slice(from, from + REPUBLISH_BATCH_SIZE).map(({ task }) => tasks.repair({ id: task!, letter: true })),
-        );
+      for (const some of inBatches(gone, REPUBLISH_BATCH_SIZE))
+        await Promise.all(some.map(({ task }) => tasks.repair({ id: task!, letter: true })));
     }
   }
 }

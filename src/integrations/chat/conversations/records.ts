@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { fromCursor, type Page, toCursor } from '../../../base/paging.js';
+import { isoTime } from '../../../base/time/clock.js';
 import type { Conversation, Turn, TurnState } from './contract.js';
 import type { ConversationName, ConversationQuery, ConversationStore, NewTurn, TurnChange } from './store.js';
 
@@ -37,17 +38,15 @@ export const requestText = ({ task, user, question, submission }: NewTurn): stri
 export const outcomeText = ({ answer, error, memory }: Omit<TurnChange, 'state'>): string =>
   JSON.stringify({ answer, error, memory });
 
-const timeText = (ms: number): string => new Date(ms).toISOString();
-
 export function conversationFrom(record: ConversationRecord): Conversation {
   return {
     id: record.id,
     ...JSON.parse(record.about),
     turns: record.turns,
     revision: record.revision,
-    started_at: timeText(record.started),
-    updated_at: timeText(record.updated),
-    expires_at: timeText(record.updated + record.retention),
+    started_at: isoTime(record.started),
+    updated_at: isoTime(record.updated),
+    expires_at: isoTime(record.updated + record.retention),
   };
 }
 
@@ -57,7 +56,7 @@ export function turnFrom({ number, at, state, replaced, request, outcome }: Turn
     number,
     task,
     user,
-    at: timeText(at),
+    at: isoTime(at),
     state,
     question,
     ...JSON.parse(outcome),

@@ -1,5 +1,7 @@
 // Describes what is known about a value before a pattern runs, so that validation can reject paths that never have a
 // value.
+
+import { isRecord } from '../../../base/is-record.js';
 import { DECISIONS, vote } from '../../../core/ports/votes/contract.js';
 import type { PatternStep } from './contract.js';
 
@@ -61,9 +63,7 @@ export function resultShape(step: PatternStep): Shape {
     return objectOf([['rounds', 'scalar'], ['is_met', BOOLEAN], ...inner]);
   }
   const { value } = step;
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
-    ? withFields(Object.keys(value))
-    : 'unknown';
+  return isRecord(value) ? withFields(Object.keys(value)) : 'unknown';
 }
 
 /** The shape at a path, or the reason why the path never has a value. */

@@ -1,11 +1,12 @@
 // Pins the workflows that began without a release to the oldest release, once their own agents are gone. That release is
 // then needed until they end or are moved.
 
+import { inBatches } from '../../../base/in-batches.js';
 import type { CoreInstance } from '../../../core/instance.js';
 import { isReady, recordOf, takersOf } from '../../../core/policies/releases/rules.js';
 import { versionOf } from '../../../core/workflows/histories/rules.js';
 import type { StoredWorkflow } from '../../../core/workflows/histories/store.js';
-import { batches } from './move.js';
+import { BATCH_SIZE } from './move.js';
 import type { Snapshot } from './read.js';
 import { repin } from './repin.js';
 
@@ -22,7 +23,7 @@ export function adopter(instance: CoreInstance): (snapshot: Snapshot, signal: Ab
       else if (!done.has(capability) && takers.some((each) => each?.percent === 100)) due.add(capability);
     }
     if (due.size === 0) return;
-    for (const places of batches(await workflows.unfinished())) {
+    for (const places of inBatches(await workflows.unfinished(), BATCH_SIZE)) {
       if (signal.aborted) return;
       const histories = await workflows.findMany(places.map(({ id }) => id));
       const begun = histories.filter(({ type, entries }) => due.has(type) && entries > 0);

@@ -4,6 +4,7 @@
 // that stays. Nothing is stored about a move, so an interrupted one is simply repeated.
 import type { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
+import { inBatches } from '../../../base/in-batches.js';
 import { releaseName } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../../core/instance.js';
@@ -16,7 +17,7 @@ import { type Candidate, type Checker, type Decision, decide, decideRun, type Mo
 import { readSnapshot } from './read.js';
 import { repin } from './repin.js';
 
-const BATCH_SIZE = 200;
+export const BATCH_SIZE = 200;
 const MAX_LISTED = 1000;
 /** The key of `moved` for tasks that go to agents without a release. No release can have this name. */
 const NO_RELEASE = '(none)';
@@ -68,7 +69,7 @@ async function readPinned({ ports }: CoreInstance, release: string): Promise<Map
   let cursor: string | undefined;
   do {
     const page = await ports.releases.pinned(release, cursor);
-    for (const ids of batches(page.ids))
+    for (const ids of inBatches(page.ids, BATCH_SIZE))
       for (const task of await Promise.all(ids.map((id) => ports.tasks.find(id)))) {
         if (task === undefined || task.finished_at !== undefined) continue;
         const { id, capability, status, attempt, requires = [], parent, parameters } = task;
@@ -121,7 +122,7 @@ async function moveAll(
   }
   const isDue = ({ id, owner = '' }: Candidate): boolean => !decided.has(id) && (!ids.has(owner) || decided.has(owner));
   for (let level = tasks.filter(isDue); level.length > 0; level = tasks.filter(isDue))
-    for (const batch of batches(level)) {
+    for (const batch of inBatches(level, BATCH_SIZE)) {
       context.signal?.throwIfAborted();
       const decisions = await decide(context, batch, ({ owner = '' }) => decided.get(owner));
       const applied = isDryRun
@@ -143,8 +144,4 @@ async function apply(
   if (!('to' in decision)) return decision;
   const isMoved = await repin(instance, { id, from, to: decision.to, attempt });
   return isMoved ? decision : { reason: 'changed', message: 'it ran during the check. Repeat the move' };
-}
-
-export function* batches<T>(items: readonly T[]): Generator<readonly T[]> {
-  for (let from = 0; from < items.length; from += BATCH_SIZE) yield items.slice(from, from + BATCH_SIZE);
 }

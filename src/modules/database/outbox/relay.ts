@@ -4,6 +4,7 @@
 // application. Only one manager has a batch at a time (store.ts).
 
 import { type FailureEmitter, repeat, type Service } from '../../../base/async/service.js';
+import { within } from '../../../base/async/within.js';
 import type { CoreInstance } from '../../../core/instance.js';
 import { Batch } from './batch.js';
 import type { OutboxStore } from './store.js';
@@ -49,10 +50,6 @@ export function outboxRelay(instance: CoreInstance, store: OutboxStore, emitter:
   const loop = repeat('outbox', turn, { clock, emitter, everyMs: RETRY_MS, stopWaits: true, reportsOnce: true });
   return {
     start: () => loop.start(),
-    stop: () =>
-      new Promise<void>((resolve) => {
-        const cancel = clock.after(STOP_MS, resolve);
-        void Promise.resolve(loop.stop()).finally(cancel).then(resolve);
-      }),
+    stop: () => within(clock, STOP_MS, Promise.resolve(loop.stop())),
   };
 }

@@ -1,9 +1,10 @@
 // Reads the outbox from the database itself, so that its lag and its tasks are also known while no manager runs.
 
+import { unlessLate } from '../../../base/async/within.js';
 import { StoreUnreachable } from '../../../base/errors/errors.js';
 import { warnOnce } from '../../../base/errors/warn-once.js';
 import type { Config } from '../../../base/process/config.js';
-import { type Cancel, systemClock } from '../../../base/time/clock.js';
+import { systemClock } from '../../../base/time/clock.js';
 import type { ReadOutbox } from '../../../core/ports/outbox.js';
 import type { CoreReader } from '../../../core/stores.js';
 import { PendingTasks } from '../../../core/tasks/pending.js';
@@ -49,10 +50,7 @@ export const pendingTasksOf = ({ tasks, relays, config }: CoreReader): PendingTa
 
 async function read<T>(config: Config, url: string, query: (store: OutboxStore) => Promise<T>): Promise<T> {
   const { tables, close } = openDatabase(config, url, { onlyReads: true });
-  let cancel: Cancel | undefined;
-  const late = new Promise<never>((_, reject) => {
-    const problem = `The application's database has not responded for ${TIMEOUT_MS / 1000} s`;
-    cancel = systemClock.after(TIMEOUT_MS, () => reject(StoreUnreachable(problem, 'check its load and the network')));
-  });
-  return Promise.race([query(new OutboxStore(tables)).finally(close), late]).finally(cancel);
+  const problem = `The application's database has not responded for ${TIMEOUT_MS / 1000} s`;
+  const late = () => Promise.reject(StoreUnreachable(problem, 'check its load and the network'));
+  return unlessLate(systemClock, TIMEOUT_MS, query(new OutboxStore(tables)).finally(close), late);
 }

@@ -1,6 +1,7 @@
 // Moves finished trees from Redis to PostgreSQL, and deletes them there when their time has come.
 
 import type { Redis } from 'ioredis';
+import { inBatches } from '../../../base/in-batches.js';
 import type { Postgres } from '../../../base/postgres/client.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { pausesWork } from '../../../core/ports/recovery/contract.js';
@@ -74,8 +75,8 @@ export class PostgresArchive implements Archive {
     const { recovery } = this.#deps;
     const tasks = await this.#storedTasks(root);
     const facts: (TaskFacts | undefined)[] = [];
-    for (let from = 0; from < tasks.length; from += PAGE)
-      facts.push(...(await Promise.all(tasks.slice(from, from + PAGE).map(({ id }) => recovery.facts(id)))));
+    for (const some of inBatches(tasks, PAGE))
+      facts.push(...(await Promise.all(some.map(({ id }) => recovery.facts(id)))));
     if (!(await this.holds(root)) && !isOutdated(tasks, facts)) return;
     // The mark makes the next pass continue here, if this one is interrupted.
     await this.#trees.reserve(root, root, true);
@@ -154,8 +155,7 @@ export class PostgresArchive implements Archive {
 
   async #addCancellations(whole: WholeTree): Promise<void> {
     if (whole.tree.cancelled === undefined) return;
-    for (let from = 0; from < whole.tasks.length; from += PAGE) {
-      const some = whole.tasks.slice(from, from + PAGE);
+    for (const some of inBatches(whole.tasks, PAGE)) {
       const found = await this.#deps.tasks.covered(
         whole.tree.root,
         some.map(({ id }) => id),
@@ -205,8 +205,8 @@ export class PostgresArchive implements Archive {
 
   async #hasLetter(ids: readonly string[]): Promise<boolean> {
     const { redis, keys } = this.#deps;
-    for (let from = 0; from < ids.length; from += PAGE) {
-      const scores = await withStoreErrors(() => redis.zmscore(keys.letters, ...ids.slice(from, from + PAGE)));
+    for (const some of inBatches(ids, PAGE)) {
+      const scores = await withStoreErrors(() => redis.zmscore(keys.letters, ...some));
       if (scores.some((score) => score !== null)) return true;
     }
     return false;

@@ -1,5 +1,6 @@
 // The Redis keys of a finished tree, and the property of its record that holds each.
 
+import { inBatches } from '../../../base/in-batches.js';
 import type { ArchiveKeys } from './ports.js';
 import type { Hash, Scored } from './record.js';
 
@@ -95,10 +96,7 @@ export function writing(layout: Layout, id: string, properties: object): Command
 const MAX_ARGUMENTS = 1000;
 
 export function inParts(command: string, key: string, values: readonly string[]): Command[] {
-  const commands: Command[] = [];
-  for (let from = 0; from < values.length; from += MAX_ARGUMENTS)
-    commands.push([command, key, ...values.slice(from, from + MAX_ARGUMENTS)]);
-  return commands;
+  return Array.from(inBatches(values, MAX_ARGUMENTS), (some) => [command, key, ...some]);
 }
 
 const WRITE: Readonly<Record<KeyType, (key: string, value: never) => Command[]>> = {

@@ -1,5 +1,7 @@
 // Lists runs and tasks of Redis and of the archive in one order, as if the archive were another partition.
 
+import { groupBy } from '../../../base/group-by.js';
+import { inBatches } from '../../../base/in-batches.js';
 import type { RunCursor, TaskCursor } from '../../../core/queue/task/lookup.js';
 import type { TaskStore } from '../../../core/stores.js';
 import { isFinal, type Task } from '../../../core/tasks/contract.js';
@@ -97,8 +99,8 @@ export class ArchiveLists {
   async #page(filter: PageFilter, from: TaskCursor | undefined, kept: ReadonlySet<string>): Promise<TaskPage> {
     const { found, next } = await this.#search(queryOfTasks(filter), from, filter.limit + 1);
     const page = new PageBuilder(filter);
-    for (let first = 0; first < found.length; first += GROUP) {
-      const runs = found.slice(first, first + GROUP).filter(({ run }) => !kept.has(run));
+    for (const group of inBatches(found, GROUP)) {
+      const runs = group.filter(({ run }) => !kept.has(run));
       const trees = await this.#access.treesOf(runs.map(({ run }) => run));
       for (const [i, tree] of trees.entries()) {
         const run = tree?.run(runs[i]!.run);
@@ -127,11 +129,7 @@ export class ArchiveLists {
 
 /** Merges two lists that have the newest run first, and keeps each run together. */
 function interleave(one: readonly Task[], other: readonly Task[]): Task[] {
-  const runs = new Map<string, Task[]>();
-  for (const task of [...one, ...other]) {
-    const { run } = task;
-    runs.get(run)?.push(task) ?? runs.set(run, [task]);
-  }
+  const runs = groupBy([...one, ...other], ({ run }) => run);
   const placeOf = ([first]: Task[]): string => `${first!.submitted_at} ${first!.run}`;
   return [...runs.values()].sort((a, b) => (placeOf(a) > placeOf(b) ? -1 : 1)).flat();
 }

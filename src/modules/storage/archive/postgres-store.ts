@@ -1,5 +1,6 @@
 // The tables of the archive, for one partition. docs/reference/formats.md describes their columns.
 
+import { inBatches } from '../../../base/in-batches.js';
 import type { Postgres, Query } from '../../../base/postgres/client.js';
 import type { Feature, Tables, Version } from '../../../base/postgres/tables.js';
 import type { RunCursor } from '../../../core/queue/task/lookup.js';
@@ -182,8 +183,8 @@ export class ArchiveTables {
             chunked.map((row) => initial(row.chunks)),
           ],
         );
-      for (let from = 0; from < runs.length; from += RUNS_PER_INSERT) {
-        const some = runs.slice(from, from + RUNS_PER_INSERT).map(({ run, root }) => ({ ...storedRun(run), root }));
+      for (const batch of inBatches(runs, RUNS_PER_INSERT)) {
+        const some = batch.map(({ run, root }) => ({ ...storedRun(run), root }));
         await query(
           `WITH runs AS (
             INSERT INTO ${schema}.archived_runs

@@ -1,4 +1,6 @@
 // Brings the working copy in Redis and the table in PostgreSQL into agreement, in turns that hold a lock in PostgreSQL.
+
+import { inBatches } from '../../../base/in-batches.js';
 import type { Postgres, Query } from '../../../base/postgres/client.js';
 import type { Feature, Tables, Version } from '../../../base/postgres/tables.js';
 import { KINDS, type KindDeclaration } from './kinds.js';
@@ -77,7 +79,7 @@ export class Comparer {
       const latest = new Map(rows.map((row) => [row.kind, Number(row.latest)]));
       const work: Work = { query, turn, latest, revisions: new Map(), hasRestored: false };
       for (const { kind, missed } of rows)
-        for (const names of batches([...wanted.get(kind)!, ...missed]))
+        for (const names of inBatches([...new Set([...wanted.get(kind)!, ...missed])], BATCH))
           for (let tries = 1; !(await this.#compareItems(work, kind, names)); tries++)
             if (tries === MAX_TRIES) throw lostData();
       // Before the commit: if that fails, the bases are ahead of PostgreSQL, and the items are saved again.
@@ -140,14 +142,9 @@ export class Comparer {
     const revisions = new Map(rows.map(({ name, revision }) => [name, Number(revision)]));
     const all = new Set([...revisions.keys(), ...(await this.#copy.names(kind))]);
     const differing: string[] = [];
-    for (const names of batches([...all]))
+    for (const names of inBatches([...all], BATCH))
       for (const item of await this.#copy.read(kind, names))
         if (!isInSync(item, revisions.get(item.name))) differing.push(item.name);
     return { differing, total: all.size };
   }
-}
-
-function* batches(names: readonly string[]): Generator<string[]> {
-  const unique = [...new Set(names)];
-  for (let from = 0; from < unique.length; from += BATCH) yield unique.slice(from, from + BATCH);
 }

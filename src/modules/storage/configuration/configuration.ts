@@ -1,5 +1,6 @@
 // Compares the configuration with PostgreSQL for a change, a manager or the recovery, and limits how long callers wait.
 import type { Redis } from 'ioredis';
+import { unlessLate } from '../../../base/async/within.js';
 import { PostgresUnavailable } from '../../../base/errors/errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import type { Postgres } from '../../../base/postgres/client.js';
@@ -155,13 +156,10 @@ export class Configuration implements ConfigurationStore {
   #within(turn: Promise<Compared>): Promise<Compared> {
     if (this.#failure?.isOverdue === true) return Promise.reject(this.#failure.error);
     const fail = this.#failing();
-    return new Promise((resolve, reject) => {
-      const cancel = this.#clock.after(WAIT_MS, () => {
-        const error = PostgresUnavailable(this.#deps.postgres.where, `no response within ${WAIT_MS} ms`);
-        fail(error, true);
-        reject(error);
-      });
-      turn.finally(cancel).then(resolve, reject);
+    return unlessLate(this.#clock, WAIT_MS, turn, () => {
+      const error = PostgresUnavailable(this.#deps.postgres.where, `no response within ${WAIT_MS} ms`);
+      fail(error, true);
+      return Promise.reject(error);
     });
   }
 }

@@ -5,6 +5,7 @@ import { reportFailure } from '../../../base/async/service.js';
 import { waitForAll } from '../../../base/async/wait-for-all.js';
 import { deadLetterQueue } from '../../../base/bus/names.js';
 import { isStoreOutage } from '../../../base/errors/store-outage.js';
+import { inBatches } from '../../../base/in-batches.js';
 import { splitTaskId } from '../../../base/names.js';
 import { partitionOf } from '../../../base/partitions.js';
 import { sleep } from '../../../base/time/clock.js';
@@ -62,7 +63,7 @@ async function* outdatedTasks(deps: StageDeps): Steps {
     const archive = archives![partition]!;
     // One at a time, since each may be large.
     for (const root of await archive.rootsOf(page.ids)) await forEach(deps, [root], () => archive.catchUp(root));
-    for (const ids of chunks(await workflows.submissions!.inRuns(page.ids), CONCURRENT))
+    for (const ids of inBatches(await workflows.submissions!.inRuns(page.ids), CONCURRENT))
       await forEach(deps, await workflows.findMany(ids), (one) => catchUp(instance, one, state.intactUntil - SKEW_MS));
     yield { count: page.ids.length, cursor: page.cursor };
     if (page.isLast) return;
@@ -76,9 +77,9 @@ async function* lostWorkflows(deps: StageDeps): Steps {
   if (state.loss !== undefined)
     for await (const count of holdForgotten(instance, partition, state.intactUntil)) yield { count };
   const lost: Lost[] = [];
-  for (const ids of chunks(own(deps, await workflows.submissions!.open()), PAGE)) {
+  for (const ids of inBatches(own(deps, await workflows.submissions!.open()), PAGE)) {
     const missing = new Set(await tasks.missing(ids));
-    for (const some of chunks([...missing], CONCURRENT)) lost.push(...(await describeLost(instance, some)));
+    for (const some of inBatches([...missing], CONCURRENT)) lost.push(...(await describeLost(instance, some)));
     // Redis may have a workflow, but not its latest charges.
     const runs = ids.filter((id) => !missing.has(id)).map((id) => splitTaskId(id).run);
     await forEach(deps, await charges!.budgeted(runs), (root) => recoverBudget(instance, root));
@@ -122,7 +123,7 @@ function* inOrder(lost: readonly Lost[]): Generator<string[]> {
     group.set(orderKey, id);
   }
   yield [...group.values()];
-  yield* chunks(
+  yield* inBatches(
     lost.flatMap(({ id, orderKey }) => (orderKey === undefined ? id : [])),
     CONCURRENT,
   );
@@ -197,12 +198,8 @@ async function forEach<T>({ instance }: StageDeps, items: readonly T[], work: (i
     if (isStoreOutage(error) || instance.closed) throw error;
     reportFailure(instance.emitter, 'recovery', error);
   };
-  for (const some of chunks(items, CONCURRENT)) await waitForAll(some.map((item) => work(item).catch(report)));
+  for (const some of inBatches(items, CONCURRENT)) await waitForAll(some.map((item) => work(item).catch(report)));
 }
 
 const own = ({ partition }: StageDeps, ids: readonly string[]): string[] =>
   ids.filter((id) => partitionOf(id) === partition);
-
-function* chunks<T>(items: readonly T[], size: number): Generator<T[]> {
-  for (let from = 0; from < items.length; from += size) yield items.slice(from, from + size);
-}

@@ -1,3 +1,4 @@
+import { inBatches } from '../../../base/in-batches.js';
 import { sleep } from '../../../base/time/clock.js';
 import type { Emitter } from '../../../core/emitter.js';
 import type { CorePorts } from '../../../core/instance.js';
@@ -243,8 +244,7 @@ export class Audit {
 
 /** Runs requests concurrently, in batches, to hide network latency. */
 async function concurrently<T>(items: readonly T[], action: (item: T) => Promise<void>): Promise<void> {
-  for (let from = 0; from < items.length; from += MAX_CONCURRENT_READS)
-    await Promise.all(items.slice(from, from + MAX_CONCURRENT_READS).map(action));
+  for (const some of inBatches(items, MAX_CONCURRENT_READS)) await Promise.all(some.map(action));
 }
 
 /** Whether the task was found by its record, and not through a reference from a queue, a limit or an agent. */

@@ -4,6 +4,7 @@
 // reported as `indexing`, and the audit is inconclusive.
 
 import { lettersQueue, malformedQueue } from '../../../base/bus/topology.js';
+import { inBatches } from '../../../base/in-batches.js';
 import { sleep } from '../../../base/time/clock.js';
 import { messagesIn } from '../../../core/queue/dead-letters/message.js';
 import type { LetterKey } from '../../../core/queue/dead-letters/store.js';
@@ -73,12 +74,9 @@ export class LetterAudit {
   }
 
   async #recheckDeaths(): Promise<void> {
-    const deaths = [...this.#deaths.keys()];
+    const deaths = Array.from(this.#deaths.keys(), (task) => ({ task }));
     this.#deaths.clear();
-    for (let from = 0; from < deaths.length; from += BATCH) {
-      const some = deaths.slice(from, from + BATCH).map((task) => ({ task }));
-      await this.addTasks(await this.#deps.store.readTasks(some, 'again'));
-    }
+    for (const some of inBatches(deaths, BATCH)) await this.addTasks(await this.#deps.store.readTasks(some, 'again'));
   }
 
   /** Dead-letter queues whose number of messages differs from the index. `only`: check only these. */

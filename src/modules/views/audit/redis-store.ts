@@ -3,6 +3,7 @@
 
 import type { Redis } from 'ioredis';
 import { Memoized } from '../../../base/async/memoized.js';
+import { inBatches } from '../../../base/in-batches.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import { readAll } from '../../../base/redis/commands.js';
@@ -58,8 +59,7 @@ export class RedisAuditStore implements AuditStore {
   async readTasks(subjects: readonly TaskSubject[], again?: 'again'): Promise<readonly TaskSnapshot[]> {
     if (again !== undefined) this.#clearLists();
     const seen: TaskSnapshot[] = [];
-    for (let from = 0; from < subjects.length; from += BATCH) {
-      const some = subjects.slice(from, from + BATCH);
+    for (const some of inBatches(subjects, BATCH)) {
       const args = some.flatMap(({ task, holder, agent, unique, slot, line }) =>
         [task, holder, agent, unique, slot, line].map((hint) => hint ?? ''),
       );
@@ -83,8 +83,7 @@ export class RedisAuditStore implements AuditStore {
       );
       cursor = next;
       // Redis ignores COUNT for a small set.
-      for (let from = 0; from < keys.length; from += DEPENDENCIES) {
-        const some = keys.slice(from, from + DEPENDENCIES);
+      for (const some of inBatches(keys, DEPENDENCIES)) {
         const replies = (await this.#run(edges, [id, LIST_ENTRIES, ...some])) as [number, string, string][];
         for (const [i, [waits, state, listing]] of replies.entries()) {
           if (waits === 0) continue;

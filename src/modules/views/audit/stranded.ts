@@ -1,5 +1,6 @@
 // Finds stranded workflows for the audit: those whose task is lost, or has missed the wake-up that it is waiting for.
 
+import { inBatches } from '../../../base/in-batches.js';
 import { splitTaskId } from '../../../base/names.js';
 import { sleep } from '../../../base/time/clock.js';
 import { arrivedFor, isMessage } from '../../../core/workflows/histories/missed-wakeups.js';
@@ -43,8 +44,7 @@ async function* candidates(instance: AuditHost, suspended: ReadonlySet<string>):
     for (const id of ids) others.delete(id);
     yield ids;
   }
-  const left = [...others];
-  for (let from = 0; from < left.length; from += PAGE) yield left.slice(from, from + PAGE);
+  yield* inBatches([...others], PAGE);
 }
 
 async function* unfinished({ backup, ports }: AuditHost): AsyncIterable<readonly string[]> {

@@ -1,5 +1,6 @@
 // Reads the histories of the tasks in a tree. A history only grows, so a repeated read fetches just the new entries.
 import { Cache, stringBytes } from '../../../base/cache.js';
+import { inBatches } from '../../../base/in-batches.js';
 import { systemClock } from '../../../base/time/clock.js';
 import type { TreeTask } from '../../../core/queue/task/lookup.js';
 import type { Entry } from '../../../core/workflows/histories/history.js';
@@ -45,7 +46,7 @@ export async function readHistories(
     cache.set(key, log, bytesOf(log));
     histories.set(workflow.id, { workflow, steps: log.steps });
   };
-  for (let i = 0; i < found.length; i += CONCURRENCY) await Promise.all(found.slice(i, i + CONCURRENCY).map(read));
+  for (const some of inBatches(found, CONCURRENCY)) await Promise.all(some.map(read));
   return { histories, isTruncated: left < 0 };
 }
 

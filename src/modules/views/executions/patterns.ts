@@ -1,4 +1,6 @@
 // Adds the dependencies that a pattern declares to the nodes of its steps. A history does not record them.
+
+import { groupBy } from '../../../base/group-by.js';
 import type { Pattern } from '../../automation/patterns/contract.js';
 import { dependenciesOf, type Steps } from '../../automation/patterns/order.js';
 import type { ExecutionNode } from './contract.js';
@@ -10,11 +12,8 @@ const endOf = ({ segments }: ExecutionNode): number => segments.at(-1)?.to ?? 0;
 
 /** Sets `after` of `nodes`, the children of the pattern's task. Their names are those that `run-pattern` gives. */
 export function linkSteps(pattern: Pattern, nodes: readonly ExecutionNode[]): void {
-  const byStep = new Map<string, ExecutionNode[]>();
-  for (const node of nodes) {
-    const step = node.name.replace(/ \d+$/, '');
-    if (node.kind !== 'undo') byStep.get(step)?.push(node) ?? byStep.set(step, [node]);
-  }
+  const stepNodes = nodes.filter(({ kind }) => kind !== 'undo');
+  const byStep = groupBy(stepNodes, ({ name }) => name.replace(/ \d+$/, ''));
 
   /** Returns the nodes after which all of these steps have ended. */
   function link(steps: Steps, prefix: string, before: readonly ExecutionNode[]): readonly ExecutionNode[] {

@@ -4,6 +4,7 @@
 import { Memoized } from '../../../base/async/memoized.js';
 import type { ErrorRecord } from '../../../base/errors/record.js';
 import { isStoreOutage } from '../../../base/errors/store-outage.js';
+import { groupBy } from '../../../base/group-by.js';
 import { splitTaskId } from '../../../base/names.js';
 import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
 import type { DeadLetterStore } from '../../../core/queue/dead-letters/store.js';
@@ -155,13 +156,7 @@ function group(
   callers: ReadonlySet<string>,
   diedOf: ReadonlyMap<string, number>,
 ): FailureGroup[] {
-  const groups = new Map<string, Known[]>();
-  for (const letter of letters) {
-    const known = groups.get(letter.fingerprint);
-    if (known === undefined) groups.set(letter.fingerprint, [letter]);
-    else known.push(letter);
-  }
-  return [...groups].map(([fingerprint, all]) => {
+  return [...groupBy(letters, ({ fingerprint }) => fingerprint)].map(([fingerprint, all]) => {
     const { code, message, isTask, died_at: lastAt } = all[0]!;
     const capabilities = [...new Set(all.map(({ capability }) => capability))].sort();
     const subscriptions = all.flatMap(({ subscription }) => subscription ?? []);

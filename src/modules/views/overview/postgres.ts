@@ -1,5 +1,6 @@
 // Checks that PostgreSQL responds, is the installation's database, and lets this user do its work.
 
+import { unlessLate } from '../../../base/async/within.js';
 import { StoreUnreachable } from '../../../base/errors/errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import type { Postgres } from '../../../base/postgres/client.js';
@@ -54,20 +55,12 @@ export async function postgresProblems(postgres: Postgres | undefined, database?
   }
 }
 
-function readRights(postgres: Postgres): Promise<Rights> {
-  return new Promise((resolve, reject) => {
-    const late = () =>
-      reject(
-        StoreUnreachable(
-          `PostgreSQL at ${postgres.where} has not responded for ${TIMEOUT_MS / 1000} s`,
-          'check its load and the network',
-        ),
-      );
-    postgres
-      .query<Rights>(RIGHTS, [postgres.schema, groupsOf(postgres.prefix).agents])
-      .finally(systemClock.after(TIMEOUT_MS, late))
-      .then(([rights]) => resolve(rights!), reject);
-  });
+async function readRights(postgres: Postgres): Promise<Rights> {
+  const problem = `PostgreSQL at ${postgres.where} has not responded for ${TIMEOUT_MS / 1000} s`;
+  const late = () => Promise.reject(StoreUnreachable(problem, 'check its load and the network'));
+  const rows = postgres.query<Rights>(RIGHTS, [postgres.schema, groupsOf(postgres.prefix).agents]);
+  const [rights] = await unlessLate(systemClock, TIMEOUT_MS, rows, late);
+  return rights!;
 }
 
 function problemOf(

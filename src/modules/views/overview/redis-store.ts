@@ -2,6 +2,7 @@
 
 import type { Redis } from 'ioredis';
 import { CLASSES } from '../../../base/bus/names.js';
+import { inBatches } from '../../../base/in-batches.js';
 import { writeAll } from '../../../base/redis/commands.js';
 import { isInProcess } from '../../../base/redis/in-process.js';
 import { type MemoryUse, memoryOf } from '../../../base/redis/memory.js';
@@ -129,8 +130,8 @@ export class RedisOverviewStore implements OverviewStore {
     const counts = new Map<string, number>();
     const held = new Map<string, number>();
     const quiet: QuietAttempt[] = [];
-    for (let from = 0; from < instances.length; from += BATCH) {
-      const reply = await this.#run('countRunning', [before, ...instances.slice(from, from + BATCH)]);
+    for (const some of inBatches(instances, BATCH)) {
+      const reply = await this.#run('countRunning', [before, ...some]);
       const [rows, attempts, holders] = reply as [Count[], [string, string, string, number][], Count[]];
       for (const [instance, count] of holders) held.set(instance, count);
       for (const [capability, count] of rows) counts.set(capability, (counts.get(capability) ?? 0) + count);

@@ -8,6 +8,7 @@ import { clientTls } from '../../../base/net/tls.js';
 import type { Config } from '../../../base/process/config.js';
 import { type HostPort, parseRedisUrl, placeText, type RedisAddress } from '../../../base/redis/address.js';
 import { DirectConnector } from '../../../base/redis/connectors.js';
+import { recordOf } from '../../../base/redis/fields.js';
 import { UntracedRedis } from '../../../base/redis/untraced-redis.js';
 import { openManagement } from '../../tenancy/server-users/management.js';
 import { areDisposable } from './lossy-servers.js';
@@ -15,7 +16,6 @@ import {
   type BrokerNode,
   brokerProblems,
   clusterProblems,
-  type Fields,
   memoryProblems,
   redisLosses,
   refusalProblems,
@@ -78,16 +78,13 @@ async function askSentinel(place: HostPort, address: SentinelAddress, config: Co
     const [primary, replicas, others] = (await Promise.all(
       ['MASTER', 'REPLICAS', 'SENTINELS'].map((what) => sentinel.call('SENTINEL', what, name)),
     )) as [string[], string[][], string[][]];
-    return { where, primary: fieldsOf(primary), replicas: replicas.map(fieldsOf), others: others.map(fieldsOf) };
+    return { where, primary: recordOf(primary), replicas: replicas.map(recordOf), others: others.map(recordOf) };
   } catch (error) {
     return { where, error: errorMessage(cause ?? error) };
   } finally {
     sentinel.disconnect();
   }
 }
-
-const fieldsOf = (pairs: readonly string[]): Fields =>
-  Object.fromEntries(pairs.flatMap((name, i) => (i % 2 === 0 ? [[name, pairs[i + 1]!]] : [])));
 
 /** Logs in to each address. A single address is skipped, since the connection state already covers it. */
 async function tryBrokers(config: Config): Promise<BrokerNode[]> {

@@ -1,4 +1,6 @@
 // Summarizes the input of a task in one line, so that the rows of a list differ. Pure functions.
+
+import { isRecord } from '../../../base/is-record.js';
 import { redactPayload } from '../../../base/telemetry/redact.js';
 import { shorten } from '../../../base/wording.js';
 import type { Labels } from '../../../core/tasks/contract.js';
@@ -11,9 +13,6 @@ export function summaryOf(input: unknown, labels: Labels = {}): string | undefin
   const said = message && textOf(message.parts ?? message.content);
   return shorten(said ? textOf(redactPayload(said)) : fieldsText(input, labels)) || undefined;
 }
-
-const isRecord = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 const isOfUser = (value: unknown): value is Record<string, unknown> => isRecord(value) && value.role === 'user';
 

@@ -1,4 +1,6 @@
 // Selects the tasks of a large tree that are worth listing: failures first, then unfinished work. Pure functions.
+
+import { groupBy } from '../../../base/group-by.js';
 import { isFinal } from '../../../core/tasks/contract.js';
 import type { Branch, Selection } from './assemble.js';
 import type { TreeNode } from './contract.js';
@@ -51,11 +53,7 @@ export function folding(requested: string): Selection {
 
 /** The siblings that remain when each fan-out is reduced to its most notable tasks. */
 function sample(siblings: readonly Branch[], rankOf: (branch: Branch) => number): Branch[] {
-  const groups = new Map<string | undefined, Branch[]>();
-  for (const branch of siblings) {
-    const capability = branch.member.task?.capability;
-    groups.get(capability)?.push(branch) ?? groups.set(capability, [branch]);
-  }
+  const groups = groupBy(siblings, ({ member }) => member.task?.capability);
   return [...groups.values()].flatMap((group) =>
     group.length <= FAN_OUT
       ? group

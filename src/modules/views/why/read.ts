@@ -1,6 +1,7 @@
 // Reads the snapshot from which rules/why.ts explains a task's state, for `muster task why`.
 
 import { type ErrorRecord, errorRecord } from '../../../base/errors/record.js';
+import { inBatches } from '../../../base/in-batches.js';
 import { tenantOf } from '../../../core/policies/breakers/contract.js';
 import { fleetWideBreakers, releaseOfBreaker } from '../../../core/policies/breakers/rules.js';
 import { approvalKeyOf } from '../../../core/policies/budgets/rules.js';
@@ -296,12 +297,9 @@ async function firstFailure(stores: CoreReader, task: Task): Promise<Task | unde
 
 /** Prefers a dependency that has failed by itself. */
 async function failedDependency(stores: CoreReader, { run, after }: Task): Promise<Task | undefined> {
-  for (let from = 0; from < after.length; from += MAX_RELATIVES) {
-    const some = await load(
-      stores,
-      run,
-      after.slice(from, from + MAX_RELATIVES).map((edge) => edge.task),
-    );
+  const keys = after.map((edge) => edge.task);
+  for (const batch of inBatches(keys, MAX_RELATIVES)) {
+    const some = await load(stores, run, batch);
     const failed = some.filter(({ status }) => status === 'dead' || status === 'cancelled');
     if (failed.length > 0) return failed.find(({ reason }) => reason?.startsWith('dependency_') !== true) ?? failed[0];
   }

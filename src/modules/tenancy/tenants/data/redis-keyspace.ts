@@ -1,5 +1,6 @@
 // Paged reads and bounded writes on the keys of one partition.
 import type { Redis } from 'ioredis';
+import { inBatches } from '../../../../base/in-batches.js';
 import { type Command, readAll, writeAll } from '../../../../base/redis/commands.js';
 import { type Argument, loadScript, type Reply, runScript, type Script } from '../../../../base/redis/script.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
@@ -7,10 +8,6 @@ import type { TenantKeys } from '../ports.js';
 
 const REMOVE_ITEMS = loadScript('modules/tenancy/tenants/data', 'remove-items');
 export const PAGE = 250;
-
-export function* inPages<Item>(items: readonly Item[], size = PAGE): Generator<Item[]> {
-  for (let from = 0; from < items.length; from += size) yield items.slice(from, from + size);
-}
 
 export class Keyspace {
   readonly redis: Redis;
@@ -31,7 +28,7 @@ export class Keyspace {
 
   /** In order. Up to PAGE commands are atomic. */
   async write(commands: readonly Command[]): Promise<void> {
-    for (const some of inPages(commands)) await writeAll(this.redis, this.keys.prefix, some);
+    for (const some of inBatches(commands, PAGE)) await writeAll(this.redis, this.keys.prefix, some);
   }
 
   async removeItems(list: string, items: readonly string[]): Promise<void> {

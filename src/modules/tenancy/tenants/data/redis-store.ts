@@ -1,6 +1,7 @@
 // TenantData on Redis.
 
 import type { Redis } from 'ioredis';
+import { inBatches } from '../../../../base/in-batches.js';
 import { chronologicalKey } from '../../../../base/paging.js';
 import type { Command } from '../../../../base/redis/commands.js';
 import { scanMembers } from '../../../../base/redis/scan-members.js';
@@ -19,7 +20,7 @@ import { LABEL, MEASURE, partsOf, RANGES } from '../../../views/throughput/chart
 import type { TenantKeys } from '../ports.js';
 import type { Erasure } from './contract.js';
 import { costsIn, treeCosts } from './redis-costs.js';
-import { inPages, Keyspace, PAGE } from './redis-keyspace.js';
+import { Keyspace, PAGE } from './redis-keyspace.js';
 import { rewriteStream } from './rewrite-stream.js';
 import type { Conversation, Fields, Found, TenantData } from './store.js';
 import { selected } from './visit.js';
@@ -64,7 +65,7 @@ export class RedisTenantData implements TenantData {
         yield { count: own.length, erase: () => space.write(commands) };
       }
     const own: string[] = [];
-    for (const page of inPages(await space.read<string[]>('LRANGE', endings, 0, -1))) {
+    for (const page of inBatches(await space.read<string[]>('LRANGE', endings, 0, -1), PAGE)) {
       const isOwn = await Promise.all(page.map((json) => owns(JSON.parse(json).run)));
       own.push(...page.filter((_, i) => isOwn[i]));
     }
@@ -79,7 +80,7 @@ export class RedisTenantData implements TenantData {
 
   async readers(runs: readonly string[]): Promise<string[]> {
     const readers = new Set<string>();
-    for (const some of inPages(runs)) {
+    for (const some of inBatches(runs, PAGE)) {
       const reads = some.map((run) => this.#space.read<string[]>('ZRANGE', this.#space.keys.kept(run), 0, -1));
       for (const reader of (await Promise.all(reads)).flat()) readers.add(reader);
     }
@@ -106,7 +107,7 @@ export class RedisTenantData implements TenantData {
   async #forget(tasks: readonly string[]): Promise<void> {
     const { keys } = this.#space;
     await this.#untilDone(FORGET_OUTPUT, [], tasks);
-    for (const ids of inPages(tasks))
+    for (const ids of inBatches(tasks, PAGE))
       await this.#space.write([
         ['UNLINK', ...ids.flatMap((id) => [keys.given(id), keys.helped(id)])],
         ['ZREM', keys.trials, ...ids],
@@ -210,7 +211,7 @@ export class RedisTenantData implements TenantData {
     const space = this.#space;
     const { keys, redis } = space;
     for await (const page of scanMembers(redis, keys.answerExpiries))
-      for (const digests of inPages(page, 20)) {
+      for (const digests of inBatches(page, 20)) {
         const texts = await space.read<(string | null)[]>('MGET', ...digests.map((digest) => keys.answer(digest)));
         // The cache also holds numbers, and empty strings for answers that proved unusable.
         const stored = texts.map((text): Fields | undefined => (text?.startsWith('{') ? JSON.parse(text) : undefined));

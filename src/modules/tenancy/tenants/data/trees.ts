@@ -4,6 +4,7 @@
 // and a handler that runs again finds its subtasks by their ids, and would otherwise submit them again.
 import { waitForAll } from '../../../../base/async/wait-for-all.js';
 import { errorRecord } from '../../../../base/errors/record.js';
+import { inBatches } from '../../../../base/in-batches.js';
 import { readJson } from '../../../../base/json/parse.js';
 import { splitTaskId } from '../../../../base/names.js';
 import { partitionOf } from '../../../../base/partitions.js';
@@ -15,7 +16,6 @@ import { rootOfTask } from '../../../../core/queue/task/lineage.js';
 import { ARTIFACT } from '../../../../core/queue/task/rules/reserved-keys.js';
 import { isFinal, type Task } from '../../../../core/tasks/contract.js';
 import { deleteHistory, historyLines, refsIn, visitBlobs, withBlobs } from './belongings.js';
-import { inPages } from './redis-keyspace.js';
 import { notificationOf, notificationPages } from './stop.js';
 import { taskPages, type Visit } from './visit.js';
 
@@ -52,7 +52,7 @@ export async function visitTrees(visit: Visit, isSettled: IsSettled): Promise<vo
   };
   for await (const page of taskPages(visit.instance, { outline: true })) {
     const own = page.filter(({ tenant }) => tenant === visit.tenant);
-    for (const some of inPages(own, visit.purpose === 'export' ? 1 : CONCURRENT_TREES))
+    for (const some of inBatches(own, visit.purpose === 'export' ? 1 : CONCURRENT_TREES))
       await waitForAll(some.map(visitAt));
   }
 }
@@ -85,7 +85,7 @@ async function visitTree(visit: Visit, tree: Tree): Promise<void> {
       for (const id of own) yield* withBlobs(visit, [root, id], taskLines(visit, id));
     },
     async erase() {
-      for (const ids of inPages(own, CONCURRENT_TREES))
+      for (const ids of inBatches(own, CONCURRENT_TREES))
         await waitForAll(ids.map((id) => deleteHistory(visit.instance, id)));
       await (isShared ? blankTasks(visit, tree, runs.whole) : deleteTree(visit, root, own));
     },
