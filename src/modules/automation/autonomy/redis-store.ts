@@ -37,11 +37,9 @@ export class RedisAutonomyStore implements AutonomyStore {
   }
 
   async read(first: number, last: number): Promise<readonly ReadonlyMap<Series, Counts>[]> {
-    const answers = await this.#call((redis) => {
-      const pipeline = redis.pipeline();
-      for (let day = first; day <= last; day++) pipeline.hgetall(this.#keys.autonomy(String(day)));
-      return pipeline;
-    });
+    const pipeline = this.#redis.pipeline();
+    for (let day = first; day <= last; day++) pipeline.hgetall(this.#keys.autonomy(String(day)));
+    const answers = await withStoreErrors(() => replies(pipeline), 'autonomy');
     return answers.map((stored) => {
       const sums = new Map<Series, Counts>();
       for (const [field, text] of Object.entries(stored as Record<string, string>))
@@ -70,9 +68,5 @@ export class RedisAutonomyStore implements AutonomyStore {
         of.length === 0 ? ['UNLINK', helped(id)] : ['SET', helped(id), of.join(','), 'PX', KEPT_MS],
     );
     await writeAll(this.#redis, prefix, commands);
-  }
-
-  #call(commands: (redis: Redis) => ReturnType<Redis['pipeline']>): Promise<unknown[]> {
-    return withStoreErrors(async () => replies(commands(this.#redis)), 'autonomy');
   }
 }

@@ -5,13 +5,14 @@ import type { ChainableCommander, Redis } from 'ioredis';
 import { readHash } from '../../../base/redis/fields.js';
 import { scanMembers } from '../../../base/redis/scan-members.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
-import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
+import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { isoTime } from '../../../base/time/clock.js';
 import type { CoreKeys } from '../../../core/catalog.js';
 import { marked } from '../../../core/policies/untrusted/marked.js';
 import type { Purge, Reviewed } from '../../../core/ports/retention/contract.js';
 import { type Owned, ownedBy } from '../../../core/queue/submit/tenant-names.js';
 import type { Untrusted } from '../../../core/queue/task/untrusted/contract.js';
+import { replies } from '../../../core/tasks/queries/reading.js';
 import {
   type Action,
   type ActionStatus,
@@ -337,11 +338,7 @@ export class RedisSessionStore implements SessionStore {
   async #all(fill: (all: ChainableCommander) => unknown): Promise<unknown[]> {
     const all = this.#redis.pipeline();
     fill(all);
-    const replies = (await this.#read(() => all.exec())) ?? [];
-    return replies.map(([error, reply]) => {
-      if (error !== null) throw storeError(error, 'sessions');
-      return reply;
-    });
+    return this.#read(() => replies(all));
   }
 
   #read<T>(question: () => Promise<T>): Promise<T> {

@@ -8,12 +8,13 @@ import { Channels } from '../../../base/redis/channels.js';
 import { readHash } from '../../../base/redis/fields.js';
 import { scanMembers } from '../../../base/redis/scan-members.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
-import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
+import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import { marked } from '../../../core/policies/untrusted/marked.js';
 import type { Purge, Reviewed } from '../../../core/ports/retention/contract.js';
 import { ownedBy } from '../../../core/queue/submit/tenant-names.js';
 import type { Untrusted } from '../../../core/queue/task/untrusted/contract.js';
+import { replies } from '../../../core/tasks/queries/reading.js';
 import type { ThreadState } from './contract.js';
 import type { ThreadKeys } from './keys.js';
 import { THREAD } from './keys.js';
@@ -183,12 +184,9 @@ export class RedisThreadStore implements ThreadStore {
     if (ids.length === 0) return [];
     const pipeline = this.#redis.pipeline();
     for (const id of ids) pipeline.hgetall(this.#keys.thread(id));
-    const stored = (await this.#query(() => pipeline.exec())) ?? [];
-    return stored.flatMap(([error, hash], i) => {
-      if (error !== null) throw storeError(error, 'threads');
-      // The thread was deleted between the two reads.
-      return Object.keys(hash as object).length === 0 ? [] : [toThread(ids[i]!, hash as Hash)];
-    });
+    const hashes = (await this.#query(() => replies(pipeline))) as Hash[];
+    // An empty hash: the thread was deleted between the two reads.
+    return hashes.flatMap((hash, i) => (Object.keys(hash).length === 0 ? [] : [toThread(ids[i]!, hash)]));
   }
 
   #query<T>(command: () => Promise<T>): Promise<T> {

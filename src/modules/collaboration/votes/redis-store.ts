@@ -6,13 +6,14 @@ import { Channels } from '../../../base/redis/channels.js';
 import { readHash, recordOf } from '../../../base/redis/fields.js';
 import { scanMembers } from '../../../base/redis/scan-members.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
-import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
+import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import { type Marked, marked } from '../../../core/policies/untrusted/marked.js';
 import type { Purge, Reviewed } from '../../../core/ports/retention/contract.js';
 import type { BallotSpec, Decision, Quorum } from '../../../core/ports/votes/contract.js';
 import { ownedBy } from '../../../core/queue/submit/tenant-names.js';
 import { strictest, type Untrusted } from '../../../core/queue/task/untrusted/contract.js';
+import { replies } from '../../../core/tasks/queries/reading.js';
 import type { VoteKeys } from './keys.js';
 import { VOTE } from './keys.js';
 import type { CastResult, NewVote, StoredBallot, StoredVote, VoteQuery, VoteStore } from './store.js';
@@ -122,12 +123,9 @@ export class RedisVoteStore implements VoteStore {
     if (ids.length === 0) return [];
     const pipeline = this.#redis.pipeline();
     for (const id of ids) pipeline.hgetall(this.#keys.vote(id));
-    const stored = (await this.#query(() => pipeline.exec())) ?? [];
-    return stored.flatMap(([error, hash], i) => {
-      if (error !== null) throw storeError(error, 'votes');
-      // The vote was deleted between the two reads.
-      return Object.keys(hash as object).length === 0 ? [] : [toVote(ids[i]!, hash as Hash)];
-    });
+    const hashes = (await this.#query(() => replies(pipeline))) as Hash[];
+    // An empty hash: the vote was deleted between the two reads.
+    return hashes.flatMap((hash, i) => (Object.keys(hash).length === 0 ? [] : [toVote(ids[i]!, hash)]));
   }
 
   #query<T>(command: () => Promise<T>): Promise<T> {

@@ -1,5 +1,6 @@
 // The TenantStore on Redis: one hash of records, each of which is replaced as a whole.
 import type { Redis } from 'ioredis';
+import { cursorPages } from '../../../base/cursor-pages.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../../core/catalog.js';
@@ -26,14 +27,10 @@ export class RedisTenantStore implements TenantStore {
     const lower = name.toLowerCase();
     const pattern = lower.replace(/./g, (each) => (/[a-z]/.test(each) ? `[${each}${each.toUpperCase()}]` : '?'));
     const found: string[] = [];
-    let cursor = '0';
-    do {
-      const [next, flat] = await withStoreErrors(() =>
-        this.#redis.hscan(this.#key, cursor, 'MATCH', pattern, 'COUNT', 1000),
-      );
+    const scan = (cursor: string) =>
+      withStoreErrors(() => this.#redis.hscan(this.#key, cursor, 'MATCH', pattern, 'COUNT', 1000));
+    for await (const flat of cursorPages(scan))
       found.push(...flat.filter((field, i) => i % 2 === 0 && field.toLowerCase() === lower));
-      cursor = next;
-    } while (cursor !== '0');
     return found;
   }
 

@@ -3,16 +3,18 @@
 
 import type { Redis } from 'ioredis';
 import { Memoized } from '../../../base/async/memoized.js';
+import { cursorPages } from '../../../base/cursor-pages.js';
 import { inBatches } from '../../../base/in-batches.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import { readAll } from '../../../base/redis/commands.js';
 import { loadScript, type Reply, runScript } from '../../../base/redis/script.js';
-import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
+import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../../core/catalog.js';
 import { RUN, TASK } from '../../../core/policies/keys.js';
 import { isConfirmed, RECHECK_MS, undeferred } from '../../../core/queue/deliver/rules/outbox.js';
 import { isFinalState } from '../../../core/queue/task/rules/states.js';
+import { replies } from '../../../core/tasks/queries/reading.js';
 import { type TaskReply, toTaskSnapshot } from './replies.js';
 import type { AuditStore, DependencySnapshot, RunSnapshot, TaskSnapshot, TaskSubject, UnclaimedTask } from './store.js';
 import { walkAll } from './walk.js';
@@ -63,8 +65,8 @@ export class RedisAuditStore implements AuditStore {
       const args = some.flatMap(({ task, holder, agent, unique, slot, line }) =>
         [task, holder, agent, unique, slot, line].map((hint) => hint ?? ''),
       );
-      const [now, replies] = (await this.#run(snapshot, args)) as [string, TaskReply[]];
-      const whole = replies.map(async (reply, i): Promise<TaskSnapshot> => {
+      const [now, tasks] = (await this.#run(snapshot, args)) as [string, TaskReply[]];
+      const whole = tasks.map(async (reply, i): Promise<TaskSnapshot> => {
         const one = toTaskSnapshot(some[i]!.task, Number(now), reply);
         const waits = one.record?.state === 'blocked' && one.run !== 'open';
         return waits ? { ...one, edges: await this.#dependencies(one.id) } : one;
@@ -76,23 +78,20 @@ export class RedisAuditStore implements AuditStore {
 
   async #dependencies(id: string): Promise<DependencySnapshot[]> {
     const found: DependencySnapshot[] = [];
-    let cursor = '0';
-    do {
-      const [next, keys] = await this.#call(() =>
-        this.#redis.sscan(this.#keys.open(id), cursor, 'COUNT', DEPENDENCIES),
-      );
-      cursor = next;
+    const scan = (cursor: string) =>
+      withStoreErrors(() => this.#redis.sscan(this.#keys.open(id), cursor, 'COUNT', DEPENDENCIES));
+    for await (const keys of cursorPages(scan)) {
       // Redis ignores COUNT for a small set.
       for (const some of inBatches(keys, DEPENDENCIES)) {
-        const replies = (await this.#run(edges, [id, LIST_ENTRIES, ...some])) as [number, string, string][];
-        for (const [i, [waits, state, listing]] of replies.entries()) {
+        const rows = (await this.#run(edges, [id, LIST_ENTRIES, ...some])) as [number, string, string][];
+        for (const [i, [waits, state, listing]] of rows.entries()) {
           if (waits === 0) continue;
           const key = some[i]!;
           const listed = listing === 'listed' || (listing === 'unsure' && (await this.#hasDependent(id, key)));
           found.push({ key, state: state === '' ? undefined : (state as DependencySnapshot['state']), listed });
         }
       }
-    } while (cursor !== '0');
+    }
     return found;
   }
 
@@ -108,7 +107,7 @@ export class RedisAuditStore implements AuditStore {
   async #readList(list: string): Promise<ReadonlySet<string>> {
     const keys = new Set<string>();
     for (let from = 0; ; from += LIST_PAGE) {
-      const entries = await this.#call(() => this.#redis.lrange(list, from, from + LIST_PAGE - 1));
+      const entries = await withStoreErrors(() => this.#redis.lrange(list, from, from + LIST_PAGE - 1));
       for (const entry of entries) keys.add(entry.slice(2));
       if (entries.length < LIST_PAGE) break;
     }
@@ -166,10 +165,11 @@ export class RedisAuditStore implements AuditStore {
   async #countMembers(run: string): Promise<Pick<RunSnapshot, 'stored' | 'over' | 'finishedFailed'>> {
     const counted = { stored: 0, over: 0, finishedFailed: 0 };
     for (let from = 0; ; from += PAGE) {
-      const members = await this.#call(() => this.#redis.lrange(this.#keys.members(run), from, from + PAGE - 1));
+      const members = await withStoreErrors(() => this.#redis.lrange(this.#keys.members(run), from, from + PAGE - 1));
       const pipeline = this.#redis.pipeline();
       for (const key of members) pipeline.hget(this.#keys.task(joinTaskId(run, key)), TASK.state.stored);
-      for (const state of (await this.#exec(pipeline)) as (NonNullable<DependencySnapshot['state']> | null)[]) {
+      const states = await withStoreErrors(() => replies(pipeline));
+      for (const state of states as (NonNullable<DependencySnapshot['state']> | null)[]) {
         if (state === null) continue;
         counted.stored += 1;
         if (!isFinalState(state)) continue;
@@ -183,18 +183,16 @@ export class RedisAuditStore implements AuditStore {
   async *unclaimed(): AsyncIterable<readonly UnclaimedTask[]> {
     const now = await this.now();
     for (const priority of CLASSES) {
-      let cursor = '0';
-      do {
-        const key = this.#keys.ready(priority);
-        const [next, entries] = await this.#call(() => this.#redis.zscan(key, cursor, 'COUNT', PAGE));
-        cursor = next;
+      const key = this.#keys.ready(priority);
+      const scan = (cursor: string) => withStoreErrors(() => this.#redis.zscan(key, cursor, 'COUNT', PAGE));
+      for await (const entries of cursorPages(scan)) {
         const confirmed: [string, number][] = [];
         for (let i = 0; i < entries.length; i += 2) {
           const at = Number(entries[i + 1]);
           if (isConfirmed(at)) confirmed.push([entries[i]!, undeferred(at, now)]);
         }
         if (confirmed.length > 0) yield await this.#unclaimedOf(confirmed, priority);
-      } while (cursor !== '0');
+      }
     }
   }
 
@@ -205,7 +203,7 @@ export class RedisAuditStore implements AuditStore {
       (field) => field.stored,
     );
     for (const [id] of confirmed) pipeline.hmget(this.#keys.task(id), ...names);
-    const records = (await this.#exec(pipeline)) as (string | null)[][];
+    const records = (await withStoreErrors(() => replies(pipeline))) as (string | null)[][];
     return records.flatMap(([state, capability, to, reserved, ...routing], i) => {
       // The task was sent to the least loaded agent, whose slot reservation has been released. Its queue is unknown
       // until it is dispatched again.
@@ -219,24 +217,12 @@ export class RedisAuditStore implements AuditStore {
 
   async now(): Promise<number> {
     if (this.#now !== undefined) return this.#now();
-    const [seconds, micros] = await this.#call(() => this.#redis.time());
+    const [seconds, micros] = await withStoreErrors(() => this.#redis.time());
     return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);
   }
 
   #run(script: typeof snapshot, args: readonly (string | number)[]): Promise<Reply> {
     const now = this.#now === undefined ? '' : this.#now();
     return runScript(this.#redis, script, [this.#keys.prefix, now, 0, ...args]);
-  }
-
-  async #exec(pipeline: ReturnType<Redis['pipeline']>): Promise<unknown[]> {
-    const replies = await this.#call(() => pipeline.exec());
-    return (replies ?? []).map(([error, reply]) => {
-      if (error !== null) throw storeError(error);
-      return reply;
-    });
-  }
-
-  #call<T>(commands: () => Promise<T>): Promise<T> {
-    return withStoreErrors(commands);
   }
 }

@@ -1,9 +1,11 @@
 // Lists everything that the audit must check, in pages: all records, found by SCAN, and the index and set entries that
 // have no record. Entries with a record are checked together with it.
-import type { ChainableCommander, Redis } from 'ioredis';
+import type { Redis } from 'ioredis';
+import { cursorPages } from '../../../base/cursor-pages.js';
 import { joinTaskId } from '../../../base/names.js';
-import { storeError } from '../../../base/redis/store-errors.js';
+import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../../core/catalog.js';
+import { replies } from '../../../core/tasks/queries/reading.js';
 import type { AuditSubject } from './store.js';
 
 const PAGE = 500;
@@ -30,34 +32,21 @@ async function* walkIndexes(redis: Redis, keys: CoreKeys): AsyncGenerator<readon
   const { timers, suspended, deadlines, releasing, retention, runs, burying } = keys;
   const ready = ([0, 1, 2, 3] as const).map((priority) => keys.ready(priority));
   for (const index of [...ready, timers, suspended, deadlines, releasing, retention, runs, burying]) {
-    let cursor = '0';
-    do {
-      const [next, entries] = await redis.zscan(index, cursor, 'COUNT', PAGE);
-      cursor = next;
-      yield await withoutRecord(
-        redis,
-        keys,
-        entries.filter((_, i) => i % 2 === 0),
-      );
-    } while (cursor !== '0');
+    for await (const entries of cursorPages((cursor) => redis.zscan(index, cursor, 'COUNT', PAGE))) {
+      const ids = entries.filter((_, i) => i % 2 === 0);
+      yield await withoutRecord(redis, keys, ids);
+    }
   }
 }
 
 async function* walkUniques(redis: Redis, keys: CoreKeys): AsyncGenerator<readonly AuditSubject[]> {
-  let cursor = '0';
-  do {
-    const [next, entries] = await redis.hscan(keys.uniques, cursor, 'COUNT', PAGE);
-    cursor = next;
+  for await (const entries of cursorPages((cursor) => redis.hscan(keys.uniques, cursor, 'COUNT', PAGE)))
     yield entries.flatMap((unique, i) => (i % 2 === 0 ? [{ task: entries[i + 1]!, unique }] : []));
-  } while (cursor !== '0');
 }
 
 async function* walkKeys(redis: Redis, keys: CoreKeys): AsyncGenerator<readonly AuditSubject[]> {
   const start = keys.prefix.length + 1;
-  let cursor = '0';
-  do {
-    const [next, found] = await redis.scan(cursor, 'MATCH', `${keys.prefix}:*`, 'COUNT', PAGE);
-    cursor = next;
+  for await (const found of cursorPages((cursor) => redis.scan(cursor, 'MATCH', `${keys.prefix}:*`, 'COUNT', PAGE))) {
     const subjects: AuditSubject[] = [];
     const parts = new Set<string>();
     for (const key of found) {
@@ -72,7 +61,7 @@ async function* walkKeys(redis: Redis, keys: CoreKeys): AsyncGenerator<readonly 
     }
     yield subjects;
     yield await withoutRecord(redis, keys, [...parts]);
-  } while (cursor !== '0');
+  }
 }
 
 function isSet(kind: string): kind is keyof typeof SETS {
@@ -80,12 +69,8 @@ function isSet(kind: string): kind is keyof typeof SETS {
 }
 
 async function* walkWaitQueue(redis: Redis, key: string, line: string): AsyncGenerator<readonly AuditSubject[]> {
-  let cursor = '0';
-  do {
-    const [next, entries] = await redis.zscan(key, cursor, 'COUNT', PAGE);
-    cursor = next;
+  for await (const entries of cursorPages((cursor) => redis.zscan(key, cursor, 'COUNT', PAGE)))
     yield entries.flatMap((task, i) => (i % 2 === 0 ? [{ task, line }] : []));
-  } while (cursor !== '0');
 }
 
 /**
@@ -97,24 +82,16 @@ async function* walkSet(
   of: (typeof SETS)[keyof typeof SETS],
   name: string,
 ): AsyncGenerator<readonly AuditSubject[]> {
-  let cursor = '0';
-  do {
-    const [next, ids] = await redis.sscan(key, cursor, 'COUNT', PAGE);
-    cursor = next;
+  for await (const ids of cursorPages((cursor) => redis.sscan(key, cursor, 'COUNT', PAGE)))
     yield ids.map((task) => ({ task, [of]: name }));
-  } while (cursor !== '0');
 }
 
 async function withoutRecord(redis: Redis, keys: CoreKeys, ids: readonly string[]): Promise<AuditSubject[]> {
   if (ids.length === 0) return [];
-  const pipeline: ChainableCommander = redis.pipeline();
+  const pipeline = redis.pipeline();
   for (const id of ids) pipeline.exists(keys.task(id), keys.run(id));
-  const replies = (await pipeline.exec()) ?? [];
-  return ids.flatMap((task, i) => {
-    const [error, count] = replies[i] ?? [null, 0];
-    if (error !== null) throw storeError(error);
-    return count === 0 ? [{ task }] : [];
-  });
+  const counts = await withStoreErrors(() => replies(pipeline));
+  return ids.flatMap((task, i) => (counts[i] === 0 ? [{ task }] : []));
 }
 
 /** Turns '{run}' or '{run}:key' into a task id. */

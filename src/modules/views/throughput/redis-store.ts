@@ -32,11 +32,7 @@ export class RedisThroughputStore implements ThroughputStore {
   }
 
   async read(first: number, last: number): Promise<readonly ReadonlyMap<string, Counts>[]> {
-    const answers = await this.#call((redis) => {
-      const pipeline = redis.pipeline();
-      for (let minute = first; minute <= last; minute++) pipeline.hgetall(this.#keys.throughput(String(minute)));
-      return pipeline;
-    });
+    const answers = await this.#hashes(first, last, (minute) => this.#keys.throughput(minute));
     return answers.map((stored) => {
       const sums = new Map<string, Counts>();
       for (const [field, text] of Object.entries(stored as Record<string, string>))
@@ -58,12 +54,7 @@ export class RedisThroughputStore implements ThroughputStore {
   }
 
   async readPeriods(range: ChartRange, first: number, last: number): Promise<readonly Period[]> {
-    const answers = await this.#call((redis) => {
-      const pipeline = redis.pipeline();
-      for (let period = first; period <= last; period++)
-        pipeline.hgetall(this.#keys.chartPeriod(range, String(period)));
-      return pipeline;
-    });
+    const answers = await this.#hashes(first, last, (period) => this.#keys.chartPeriod(range, period));
     return answers.map((stored) => {
       const sums = new Map<string, Measures>();
       for (const [field, text] of Object.entries(stored as Record<string, string>)) {
@@ -74,7 +65,10 @@ export class RedisThroughputStore implements ThroughputStore {
     });
   }
 
-  #call(commands: (redis: Redis) => ReturnType<Redis['pipeline']>): Promise<unknown[]> {
-    return withStoreErrors(async () => replies(commands(this.#redis)), 'throughput');
+  /** The hashes with the numbers from `first` to `last`. */
+  #hashes(first: number, last: number, keyOf: (number: string) => string): Promise<unknown[]> {
+    const pipeline = this.#redis.pipeline();
+    for (let number = first; number <= last; number++) pipeline.hgetall(keyOf(String(number)));
+    return withStoreErrors(() => replies(pipeline), 'throughput');
   }
 }

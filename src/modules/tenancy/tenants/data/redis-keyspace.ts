@@ -1,5 +1,6 @@
 // Paged reads and bounded writes on the keys of one partition.
 import type { Redis } from 'ioredis';
+import { cursorPages } from '../../../../base/cursor-pages.js';
 import { inBatches } from '../../../../base/in-batches.js';
 import { type Command, readAll, writeAll } from '../../../../base/redis/commands.js';
 import { type Argument, loadScript, type Reply, runScript, type Script } from '../../../../base/redis/script.js';
@@ -50,11 +51,5 @@ export class Keyspace {
   }
 }
 
-async function* scanned(next: (cursor: string) => Promise<[string, string[]]>): AsyncGenerator<string[]> {
-  let cursor = '0';
-  do {
-    const [following, found] = await withStoreErrors(() => next(cursor), 'scan');
-    cursor = following;
-    if (found.length > 0) yield found;
-  } while (cursor !== '0');
-}
+const scanned = (next: (cursor: string) => Promise<[string, string[]]>): AsyncGenerator<string[]> =>
+  cursorPages((cursor) => withStoreErrors(() => next(cursor), 'scan'));
