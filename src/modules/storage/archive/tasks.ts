@@ -14,6 +14,9 @@ import type { ArchiveLists } from './lists.js';
 import type { TaskLine } from './record.js';
 import { type ArchivedTree, fieldsOf, outlineOf, PageBuilder, treeTaskOf, wholeOf } from './tree.js';
 
+type ReadById = 'find' | 'body' | 'history' | 'handoffs' | 'effects' | 'answerKeys' | 'dependencies';
+type Answer<Name extends ReadById> = Awaited<ReturnType<TaskStore[Name]>>;
+
 const isDefined = (found: unknown): boolean => found !== undefined;
 const isKnown = ({ outcome }: { readonly outcome: string }): boolean => outcome !== 'unknown';
 const hasItems = (found: readonly unknown[]): boolean => found.length > 0;
@@ -53,61 +56,29 @@ function readsOfTasks(live: TaskStore, access: ArchiveAccess): Partial<TaskStore
         return task && archived(task, tree, now);
       },
     });
+  /** For a read whose only argument is the id of a task. */
+  const byId =
+    <Name extends ReadById>(
+      name: Name,
+      isSure: (found: Answer<Name>) => boolean,
+      archived: (task: TaskLine, tree: ArchivedTree) => Answer<Name> | undefined,
+    ) =>
+    (id: string) =>
+      one(id, () => live[name](id) as Promise<Answer<Name>>, isSure, archived);
   /** The archived ones among the tasks that Redis does not have. */
   const archivedOf = async (ids: readonly string[]): Promise<Map<string, TaskLine>> => {
     const trees = await access.treesOf(ids);
     return new Map(ids.flatMap((id, i) => trees[i]?.task(id) ?? []).map((task) => [task.id, task]));
   };
-  const inOrder = <T extends { id: string }>(
-    ids: readonly string[],
-    read: () => Promise<readonly T[]>,
-    archived: (task: TaskLine) => T | undefined,
-  ): Promise<readonly T[]> =>
-    access.stable(async () => {
-      const found = await read();
-      if (found.length === ids.length) return found;
-      const known = new Map(found.map((task) => [task.id, task]));
-      const others = await archivedOf(ids.filter((id) => !known.has(id)));
-      return ids.flatMap((id) => known.get(id) ?? (others.has(id) ? archived(others.get(id)!) : undefined) ?? []);
-    });
 
   return {
-    find: (id) =>
-      one(
-        id,
-        () => live.find(id),
-        (task) => task !== undefined && !isFinal(task.status),
-        wholeOf,
-      ),
-    body: (id) =>
-      one(
-        id,
-        () => live.body(id),
-        isDefined,
-        ({ body }) => body,
-      ),
-    history: (id) =>
-      one(
-        id,
-        () => live.history(id),
-        hasItems,
-        ({ history }) => history?.map(toPastAttempt),
-      ),
-    handoffs: (id) => one(id, () => live.handoffs(id), hasItems, handoffsOf),
-    effects: (id) =>
-      one(
-        id,
-        () => live.effects(id),
-        never,
-        ({ once = {} }) => new Map(Object.entries(once)),
-      ),
-    answerKeys: (id) =>
-      one(
-        id,
-        () => live.answerKeys(id),
-        hasItems,
-        ({ once = {} }) => answerKeysIn(Object.keys(once)),
-      ),
+    find: byId('find', (task) => task !== undefined && !isFinal(task.status), wholeOf),
+    body: byId('body', isDefined, ({ body }) => body),
+    history: byId('history', hasItems, ({ history }) => history?.map(toPastAttempt)),
+    handoffs: byId('handoffs', hasItems, handoffsOf),
+    effects: byId('effects', never, ({ once = {} }) => new Map(Object.entries(once))),
+    answerKeys: byId('answerKeys', hasItems, ({ once = {} }) => answerKeysIn(Object.keys(once))),
+    dependencies: byId('dependencies', (found) => hasItems(Object.keys(found)), dependenciesOf),
     question: (id, approval) =>
       one(
         id,
@@ -124,21 +95,7 @@ function readsOfTasks(live: TaskStore, access: ArchiveAccess): Partial<TaskStore
             isDefined,
             ({ fields }) => (fields.state === state && fields.holder === holder ? Number(fields.token) : undefined),
           ),
-    dependencies: (id) =>
-      one(
-        id,
-        () => live.dependencies(id),
-        (found) => hasItems(Object.keys(found)),
-        ({ after = [] }, tree) => {
-          const found = Object.create(null);
-          for (const key of after.map((entry) => entry.slice(2))) {
-            const { run } = splitTaskId(id);
-            const outcome = tree.task(key === '' ? run : `${run}.${key}`)?.outcome;
-            if (outcome !== undefined) found[key] = JSON.parse(outcome);
-          }
-          return found;
-        },
-      ),
+
     observe: (observation) =>
       one(
         observation.id,
@@ -179,11 +136,13 @@ function readsOfTasks(live: TaskStore, access: ArchiveAccess): Partial<TaskStore
         ({ fields }) => ({ outcome: 'refused' as const, state: fields.state! }),
       ),
     findTreeTasks: (ids) =>
-      inOrder(
-        ids,
-        () => live.findTreeTasks(ids),
-        (task) => treeTaskOf(task),
-      ),
+      access.stable(async () => {
+        const found = await live.findTreeTasks(ids);
+        if (found.length === ids.length) return found;
+        const known = new Map(found.map((task) => [task.id, task]));
+        const others = await archivedOf(ids.filter((id) => !known.has(id)));
+        return ids.flatMap((id) => known.get(id) ?? (others.has(id) ? treeTaskOf(others.get(id)!) : []));
+      }),
     covered: (root, ids) =>
       access.read(root, {
         live: () => live.covered(root, ids),
@@ -300,6 +259,16 @@ const parsed = <T>(json: string | undefined): T | undefined => (json === undefin
 
 const timesOf = (task: TaskLine | undefined) =>
   task && { submittedAt: Number(task.fields.submitted_at), finishedAt: Number(task.fields.finished_at) };
+
+function dependenciesOf({ id, after = [] }: TaskLine, tree: ArchivedTree): Answer<'dependencies'> {
+  const { run } = splitTaskId(id);
+  const found = Object.create(null);
+  for (const key of after.map((entry) => entry.slice(2))) {
+    const outcome = tree.task(key === '' ? run : `${run}.${key}`)?.outcome;
+    if (outcome !== undefined) found[key] = JSON.parse(outcome);
+  }
+  return found;
+}
 
 function handoffsOf({ handoffs = {} }: TaskLine): StoredHandoff[] {
   const numbers = Object.keys(handoffs).filter((name) => !name.endsWith(':answer'));

@@ -5,7 +5,7 @@ import { LimitsSpread } from '../../../base/partitions.js';
 import type { AgentCard, AgentRecord } from '../../../core/registry/contract.js';
 import type { AgentStore } from '../../../core/registry/store.js';
 import type { TaskStore } from '../../../core/stores.js';
-import { PartitionRouter } from './router.js';
+import { PartitionRouter, sum } from './router.js';
 
 export function joinAgentStores(
   stores: readonly AgentStore[],
@@ -50,13 +50,7 @@ export function joinAgentStores(
     },
     async find(...args) {
       const [agent, ...more] = await router.all((store) => store.find(...args));
-      return (
-        agent &&
-        withMore(
-          agent,
-          more.reduce((sum, record) => sum + (record?.in_flight ?? 0), 0),
-        )
-      );
+      return agent && withMore(agent, sum(more.map((record) => record?.in_flight ?? 0)));
     },
     setDraining: (...args) => everywhere((store) => store.setDraining(...args)),
     setHealth: (...args) => everywhere((store) => store.setHealth(...args)),
@@ -100,7 +94,7 @@ export function joinAgentStores(
       const elsewhere = more.flat();
       return queues!.map(({ capability, ended }) => ({
         capability,
-        ended: elsewhere.reduce((sum, other) => sum + (other.capability === capability ? other.ended : 0), ended),
+        ended: ended + sum(elsewhere.map((other) => (other.capability === capability ? other.ended : 0))),
       }));
     },
     finishQueueCleanup: (...args) => everywhere((store) => store.finishQueueCleanup(...args)),

@@ -3,18 +3,17 @@
 import type { Stores } from '../../../app/stores.js';
 import { fractionOf } from '../../../base/redis/memory.js';
 import type { OutputStore } from '../../../core/data/output/store.js';
-import type { FormatStore } from '../../../core/formats/store.js';
 import type { BudgetStore } from '../../../core/policies/budgets/store.js';
 import type { CostStore } from '../../../core/policies/costs/store.js';
 import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
 import { type DeadLetterStore, type LetterKey, newestOf } from '../../../core/queue/dead-letters/store.js';
 import type { AuditStore } from '../../views/audit/store.js';
 import { joinGroups } from '../../views/overview/deferred.js';
-import type { OverviewStore, TaskCounts } from '../../views/overview/store.js';
+import type { OverviewStore } from '../../views/overview/store.js';
 import { joinAgentStores } from './agents.js';
 import { copyingGates } from './gates.js';
 import { joinReleaseStores } from './releases.js';
-import { PartitionRouter, type Report } from './router.js';
+import { addCounts, PartitionRouter, type Report, sum } from './router.js';
 import { joinTaskStores } from './tasks.js';
 
 /** `partitions` is ordered by partition number. `report` is called when a partition becomes unavailable. */
@@ -31,7 +30,8 @@ export function joinStores(
     tasks: joinTaskStores(each('tasks'), report),
     agents: joinAgentStores(each('agents'), each('tasks'), spreads),
     releases: joinReleaseStores(each('releases')),
-    formats: joinFormatStores(each('formats')),
+    // Every process connects to partition 0, and registers its format there.
+    formats: first.formats,
     letters: joinLetterStores(each('letters')),
     overviews: joinOverviewStores(each('overviews')),
     audits: joinAuditStores(each('audits')),
@@ -43,17 +43,6 @@ export function joinStores(
     ...(first.archives && { archives: partitions.flatMap(({ archives = [] }) => archives) }),
   };
   return copyingGates(joined, partitions, report);
-}
-
-/** Every process connects to partition 0, and registers its format there. */
-function joinFormatStores(stores: readonly FormatStore[]): FormatStore {
-  const router = new PartitionRouter(stores);
-  const { first } = router;
-  return {
-    register: (...args) => first.register(...args),
-    readers: () => first.readers(),
-    behind: (format) => first.behind(format),
-  };
 }
 
 function joinLetterStores(stores: readonly DeadLetterStore[]): DeadLetterStore {
@@ -71,17 +60,13 @@ function joinLetterStores(stores: readonly DeadLetterStore[]): DeadLetterStore {
         stores.map((store) => store.all(range)),
         (one, other) => one.died_at + one.id < other.died_at + other.id === (range.oldestFirst === true),
       ),
-    async *unattributed() {
-      for (const store of stores) yield* store.unattributed();
-    },
+    unattributed: () => concatenate(stores, (store) => store.unattributed()),
     find: async (id) => (await router.all((store) => store.find(id))).find((letter) => letter !== undefined),
     async refusal(id) {
       const found = await Promise.all([...new Set([first, router.of(id)])].map((store) => store.refusal(id)));
       return newestOf(found.filter((refusal) => refusal !== undefined));
     },
-    async count(queue) {
-      return (await router.all((store) => store.count(queue))).reduce((sum, count) => sum + count, 0);
-    },
+    count: async (queue) => sum(await router.all((store) => store.count(queue))),
     tallies: async (query) => (await router.all((store) => store.tallies(query))).flat(),
     linkedRuns: async () => (await router.all((store) => store.linkedRuns())).flat(),
     recount: async () => void (await router.all((store) => store.recount())),
@@ -218,27 +203,18 @@ function joinOverviewStores(stores: readonly OverviewStore[]): OverviewStore {
     async running(...args) {
       const all = await router.all((store) => store.running(...args));
       return {
-        counts: total(all.map(({ counts }) => counts)),
-        held: total(all.map(({ held }) => held)),
+        counts: addCounts(all.map(({ counts }) => counts)),
+        held: addCounts(all.map(({ held }) => held)),
         quiet: all.flatMap(({ quiet }) => quiet),
       };
     },
-    reservedSlots: async (capability) => total(await router.all((store) => store.reservedSlots(capability))),
-    async countApprovals() {
-      return (await router.all((store) => store.countApprovals())).reduce((sum, count) => sum + count, 0);
-    },
+    reservedSlots: async (capability) => addCounts(await router.all((store) => store.reservedSlots(capability))),
+    countApprovals: async () => sum(await router.all((store) => store.countApprovals())),
     async newestLetters(limit) {
       const letters = (await router.all((store) => store.newestLetters(limit))).flat();
       return letters.sort((a, b) => b.diedAt - a.diedAt).slice(0, limit);
     },
   };
-}
-
-function total(all: readonly TaskCounts[]): TaskCounts {
-  const counts = new Map<string, number>();
-  for (const [capability, count] of all.flatMap((some) => [...some]))
-    counts.set(capability, (counts.get(capability) ?? 0) + count);
-  return counts;
 }
 
 function joinAuditStores(stores: readonly AuditStore[]): AuditStore {

@@ -126,3 +126,12 @@ function answersOf<Answer>(tried: readonly Tried<Answer>[]): Answer[] {
   if (answers.length === 0 && first !== undefined && 'error' in first) throw first.error;
   return answers;
 }
+
+export const sum = (numbers: readonly number[]): number => numbers.reduce((total, number) => total + number, 0);
+
+/** Adds up the counts of the partitions, by name. */
+export function addCounts(all: readonly ReadonlyMap<string, number>[]): Map<string, number> {
+  const total = new Map<string, number>();
+  for (const counts of all) for (const [name, count] of counts) total.set(name, (total.get(name) ?? 0) + count);
+  return total;
+}

@@ -7,13 +7,12 @@ import type { Openings } from '../../../core/policies/routing/store.js';
 import type { Settlement } from '../../../core/queue/attempt/store.js';
 import type { TaskCursor, TreePage, TreeQuery, TreeTask } from '../../../core/queue/task/lookup.js';
 import { isInPartitionOf } from '../../../core/queue/waits/rules/targets.js';
-import type { TaskTimes } from '../../../core/queue/waits/store.js';
 import type { TaskStore } from '../../../core/stores.js';
 import type { Task } from '../../../core/tasks/contract.js';
 import type { PageFilter, TaskFilter, TaskPage, WaitingForApproval } from '../../../core/tasks/queries/store.js';
 import { withExemptions } from './exemptions.js';
 import { joinRunPages, joinTaskPages, mergePages } from './pages.js';
-import { PartitionRouter, type Report } from './router.js';
+import { addCounts, PartitionRouter, type Report, sum } from './router.js';
 
 /** The interval at which a handler that waits for something in another partition is resumed to check on it. */
 const POLL_MS = 5000;
@@ -95,8 +94,6 @@ function routed(router: PartitionRouter<TaskStore>): Pick<TaskStore, Routed> {
   ]) as Pick<TaskStore, Routed>;
 }
 
-const sum = (numbers: readonly number[]): number => numbers.reduce((total, number) => total + number, 0);
-
 export function joinTaskStores(stores: readonly TaskStore[], report?: Report): TaskStore {
   const router = new PartitionRouter(stores, report);
   /** From the last data-loss check: the partitions that must redispatch tasks, each with its cutoff time. */
@@ -126,14 +123,7 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     },
     recount: async (request) => router.of(request.run).recount(request),
 
-    async taskTimes(ids, reader) {
-      const groups = new Map<TaskStore, string[]>();
-      for (const id of ids) groups.get(router.of(id))?.push(id) ?? groups.set(router.of(id), [id]);
-      const found = new Map<string, TaskTimes | undefined>();
-      for (const [store, some] of groups)
-        for (const [i, times] of (await store.taskTimes(some, reader)).entries()) found.set(some[i]!, times);
-      return ids.map((id) => found.get(id));
-    },
+    taskTimes: (ids, reader) => router.split(ids, same, (store, some) => store.taskTimes(some, reader)),
     // Each partition logs the ends of its own tasks, so the cursor lists theirs.
     async follow({ reader, ids, cursor = '[]' }) {
       const cursors = JSON.parse(cursor) as (string | null)[];
@@ -171,10 +161,7 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     dispatched: (messages, recheckMs) =>
       router.send(messages, idOf, (store, some) => store.dispatched(some, recheckMs)),
     due: (limit) => router.upTo(limit, (store, some) => store.due(some)),
-    async restoreChecks(...args) {
-      const counts = await router.available((store) => store.restoreChecks(...args));
-      return counts.reduce((sum, count) => sum + count, 0);
-    },
+    restoreChecks: async (...args) => sum(await router.available((store) => store.restoreChecks(...args))),
     async release(limit, assigns) {
       const answers = await router.available((store) => store.release(limit, assigns));
       const next = answers.flatMap(({ nextInMs }) => (nextInMs === undefined ? [] : [nextInMs]));
@@ -272,12 +259,7 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     overflows: () => router.first.overflows(),
     addOverflow: (...args) => router.first.addOverflow(...args),
     setOverflow: (...args) => router.first.setOverflow(...args),
-    async waitlists() {
-      const total = new Map<string, number>();
-      for (const part of await router.all((store) => store.waitlists()))
-        for (const [list, tasks] of part) total.set(list, (total.get(list) ?? 0) + tasks);
-      return total;
-    },
+    waitlists: async () => addCounts(await router.all((store) => store.waitlists())),
     changeTicket: (ticket, change) => router.of(ticket.id).changeTicket(ticket, change),
     async clearWaitlist(list) {
       await router.all((store) => store.clearWaitlist(list));
@@ -305,12 +287,7 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
         running: sum(all.map(({ running }) => running)),
       };
     },
-    async underway() {
-      const all = new Map<string, number>();
-      for (const counts of await router.all((store) => store.underway()))
-        for (const [type, count] of counts) all.set(type, (all.get(type) ?? 0) + count);
-      return all;
-    },
+    underway: async () => addCounts(await router.all((store) => store.underway())),
     async onNotice(instance, listener) {
       const ends = await router.all((store) => store.onNotice(instance, listener));
       return () => {

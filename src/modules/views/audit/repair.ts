@@ -9,7 +9,6 @@ import type { Finding, Repair } from './rules/invariants.js';
 import { expectedLetter } from './rules/letter.js';
 import { checkRun } from './rules/run.js';
 import { checkTask } from './rules/task.js';
-import type { TaskSubject } from './store.js';
 
 /** How many times a run is recounted if its members finish during the count. */
 const COUNT_TRIES = 5;
@@ -100,20 +99,10 @@ async function isRepaired({ store, workflows }: AuditDeps, { rule, subject, kind
     const seen = await store.readRun(subject);
     return seen !== undefined && !checkRun(seen).some((finding) => finding.rule === rule);
   }
-  const hints = repair?.do === 'mend' ? hintsOf(repair) : {};
+  // The repair names the sets that referenced the task, so that they are read again.
+  const hints = repair?.do === 'mend' ? repair : {};
   const [seen] = await store.readTasks([{ task: subject, ...hints }], 'again');
   // The dead letter is published later, so it is enough that the task is listed for publication.
   if (rule === 'letter') return expectedLetter(seen!) === undefined;
   return !checkTask(seen!).some((finding) => finding.rule === rule);
-}
-
-/** The sets that referenced the task, so that they are read again. */
-function hintsOf({ holder, agent, unique, slot, line }: Extract<Repair, { do: 'mend' }>): Omit<TaskSubject, 'task'> {
-  return {
-    holder,
-    agent,
-    unique,
-    slot,
-    line,
-  };
 }

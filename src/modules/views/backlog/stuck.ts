@@ -162,15 +162,11 @@ function untagged(waits: Waits, online: readonly AgentRecord[], work: Work): Nee
   };
 }
 
-/** Agents of versions before 0.5 do not record their starts, but they do record completions. */
-function isIdleFor(ms: number, { idleMs, capability, cause }: Wait, { backlog, successes, nowMs }: Work): boolean {
-  const completedAt = (backlog.isApproximate && Date.parse(successes.get(capability) ?? '')) || 0;
-  return !isGated(cause) && Math.min(idleMs, nowMs - completedAt) >= ms;
-}
+const isIdleFor = (ms: number, { idleMs, cause }: Wait): boolean => !isGated(cause) && idleMs >= ms;
 
 function unavailable(waits: Waits, online: readonly AgentRecord[], work: Work): Need | undefined {
   const [{ capability, agent, cause }] = waits;
-  if (cause.accepting.length > 0 || !waits.some((wait) => isIdleFor(UNAVAILABLE_MS, wait, work))) return undefined;
+  if (cause.accepting.length > 0 || !waits.some((wait) => isIdleFor(UNAVAILABLE_MS, wait))) return undefined;
   const [drained] = cause.draining;
   const isAbsent = drained === undefined && agent !== undefined && !online.some((record) => isProcessOf(record, agent));
   const fields = isAbsent ? withSelected(ofRoute(waits), work) : ofRoute(waits);
@@ -190,7 +186,7 @@ function unavailable(waits: Waits, online: readonly AgentRecord[], work: Work): 
 }
 
 function stalled(waits: Waits, online: readonly AgentRecord[], work: Work): Need | undefined {
-  const idle = waits.find((wait) => wait.kind === 'ready' && isIdleFor(STALL_MS, wait, work));
+  const idle = waits.find((wait) => wait.kind === 'ready' && isIdleFor(STALL_MS, wait));
   if (idle === undefined || work.broker !== 'ready' || work.hasFailedPublish) return undefined;
   const { capability, cause, release, version } = idle;
   const isFree = ({ agent_id, instance, in_flight, stuck_slots = 0, capacity, reserve_p0 }: AgentRecord): boolean => {

@@ -248,7 +248,7 @@ describe('tasks that wait despite free slots', () => {
   const ann = (more: Partial<AgentRecord>) => ({ agents: [agent('ann', ['greet'], more)] });
 
   it('are reported with the agents that should take them', () => {
-    expect(stalls({ successes: new Map([['greet', new Date(since).toISOString()]]) })).toMatchObject([
+    expect(stalls({})).toMatchObject([
       {
         title: 'ann has free slots for greet, but 4 tasks are waiting',
         count: 4,
@@ -260,10 +260,7 @@ describe('tasks that wait despite free slots', () => {
   it.each<[string, Partial<Fleet>]>([
     ['they are recent', { waiting: new Map([['greet', { ...waits(4), since: since + 1 }]]) }],
     ['others start', { waiting: new Map([['greet', { ...waits(4), since, startedAt: since + 1 }]]) }],
-    [
-      'agents of an earlier version complete others',
-      { isApproximate: true, successes: new Map([['greet', new Date(since + 1).toISOString()]]) },
-    ],
+
     ['RabbitMQ is down', { broker: 'unreachable' }],
     ['they are paused', { paused: new Map([['greet', {}]]) }],
     ['their breaker is open', { breakers: [{ name: 'capability:greet', state: { state: 'open', since } } as never] }],
