@@ -5,7 +5,7 @@ import { PostgresUnavailable } from '../../../base/errors/errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
 import type { Postgres } from '../../../base/postgres/client.js';
 import { isDenied } from '../../../base/postgres/errors.js';
-import { type Clock, sleep, systemClock } from '../../../base/time/clock.js';
+import { sleep, systemClock } from '../../../base/time/clock.js';
 import { type Compared, Comparer } from './comparer.js';
 import { ALL_KINDS } from './kinds.js';
 import type { ConfigurationKeys } from './ports.js';
@@ -20,7 +20,6 @@ export interface ConfigurationDeps {
   readonly report: (problem: string) => void;
   /** Called after items were restored, before any caller continues. */
   readonly onRestored?: (() => Promise<void>) | undefined;
-  readonly clock?: Clock;
 }
 
 /** How long a caller waits for PostgreSQL. */
@@ -29,7 +28,7 @@ const POLL_MS = 50;
 
 export class Configuration implements ConfigurationStore {
   readonly #deps: ConfigurationDeps;
-  readonly #clock: Clock;
+
   readonly #copy: WorkingCopy;
   readonly #comparer: Comparer;
   /** The turn that has not begun. Callers join it, so a process has one connection to PostgreSQL for this. */
@@ -42,7 +41,7 @@ export class Configuration implements ConfigurationStore {
 
   constructor(deps: ConfigurationDeps) {
     this.#deps = deps;
-    this.#clock = deps.clock ?? systemClock;
+
     this.#copy = new WorkingCopy(deps.redis, deps.keys);
     this.#comparer = new Comparer(this.#copy, deps.postgres);
     // Redis may come back with other data, which is worth waiting for PostgreSQL again.
@@ -103,8 +102,8 @@ export class Configuration implements ConfigurationStore {
 
   /** An agent's role may not use the table, so its changes become durable with the managers' next scan. */
   async #isSavedByManager(kind: Kind, name: string): Promise<boolean> {
-    for (const until = this.#clock.monotonic() + WAIT_MS; this.#clock.monotonic() < until; ) {
-      await sleep(this.#clock, POLL_MS);
+    for (const until = systemClock.monotonic() + WAIT_MS; systemClock.monotonic() < until; ) {
+      await sleep(systemClock, POLL_MS);
       const [item] = await this.#copy.read(kind, [name]);
       if (item!.changedAt === undefined) return true;
     }
@@ -156,7 +155,7 @@ export class Configuration implements ConfigurationStore {
   #within(turn: Promise<Compared>): Promise<Compared> {
     if (this.#failure?.isOverdue === true) return Promise.reject(this.#failure.error);
     const fail = this.#failing();
-    return unlessLate(this.#clock, WAIT_MS, turn, () => {
+    return unlessLate(systemClock, WAIT_MS, turn, () => {
       const error = PostgresUnavailable(this.#deps.postgres.where, `no response within ${WAIT_MS} ms`);
       fail(error, true);
       return Promise.reject(error);
