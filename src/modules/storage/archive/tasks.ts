@@ -95,7 +95,6 @@ function readsOfTasks(live: TaskStore, access: ArchiveAccess): Partial<TaskStore
             isDefined,
             ({ fields }) => (fields.state === state && fields.holder === holder ? Number(fields.token) : undefined),
           ),
-
     observe: (observation) =>
       one(
         observation.id,

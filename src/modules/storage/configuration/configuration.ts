@@ -28,7 +28,6 @@ const POLL_MS = 50;
 
 export class Configuration implements ConfigurationStore {
   readonly #deps: ConfigurationDeps;
-
   readonly #copy: WorkingCopy;
   readonly #comparer: Comparer;
   /** The turn that has not begun. Callers join it, so a process has one connection to PostgreSQL for this. */
@@ -41,7 +40,6 @@ export class Configuration implements ConfigurationStore {
 
   constructor(deps: ConfigurationDeps) {
     this.#deps = deps;
-
     this.#copy = new WorkingCopy(deps.redis, deps.keys);
     this.#comparer = new Comparer(this.#copy, deps.postgres);
     // Redis may come back with other data, which is worth waiting for PostgreSQL again.

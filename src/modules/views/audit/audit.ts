@@ -26,7 +26,6 @@ export interface AuditDeps extends Pick<CorePorts, 'tasks' | 'agents' | 'letters
   readonly workflows: WorkflowAudit;
   /** Scans a dead-letter queue, and requests republication of dead letters whose messages are missing. */
   readonly repairLetterQueue: (queue: string) => Promise<void>;
-
   readonly taskCommands: TaskCommands;
   readonly emitter: Emitter;
   readonly prefix: string;

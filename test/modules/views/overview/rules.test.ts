@@ -260,7 +260,6 @@ describe('tasks that wait despite free slots', () => {
   it.each<[string, Partial<Fleet>]>([
     ['they are recent', { waiting: new Map([['greet', { ...waits(4), since: since + 1 }]]) }],
     ['others start', { waiting: new Map([['greet', { ...waits(4), since, startedAt: since + 1 }]]) }],
-
     ['RabbitMQ is down', { broker: 'unreachable' }],
     ['they are paused', { paused: new Map([['greet', {}]]) }],
     ['their breaker is open', { breakers: [{ name: 'capability:greet', state: { state: 'open', since } } as never] }],
