@@ -1,3 +1,7 @@
+// The audit checks every stored task and run against the invariants in rules/invariants.ts, and compares the broker's
+// queues with the store. It reads incrementally while tasks keep running, so a task may look inconsistent for a moment.
+// Each suspect is therefore read twice more before it is reported as drift.
+
 import { inBatches } from '../../../base/in-batches.js';
 import { sleep } from '../../../base/time/clock.js';
 import type { Emitter } from '../../../core/emitter.js';

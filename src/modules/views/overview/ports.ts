@@ -6,9 +6,10 @@ import type { StoredRule } from '../../automation/notifications/contract.js';
 import type { TriggerStore } from '../../automation/triggers/store.js';
 import type { SessionStore } from '../../collaboration/sessions/store.js';
 import type { VoteStore } from '../../collaboration/votes/store.js';
-import type { Archive } from '../../storage/archive/store.js';
 import type { ThroughputStore } from '../throughput/store.js';
 import type { OverviewStore } from './store.js';
+
+type CoreArchive = NonNullable<CoreStores['archives']>[number];
 
 export interface OverviewStores extends CoreStores {
   readonly overviews: OverviewStore;
@@ -16,7 +17,7 @@ export interface OverviewStores extends CoreStores {
   readonly throughput: ThroughputStore;
   readonly triggers: TriggerStore;
   readonly votes: VoteStore;
-  readonly archives?: readonly Archive[];
+  readonly archives?: readonly (CoreArchive & { overdue(toleratedMs: number): Promise<number> })[];
   readonly notifications: { list(): Promise<readonly StoredRule[]> };
 }
 
