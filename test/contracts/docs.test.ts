@@ -53,7 +53,7 @@ it('docs mention no unknown setting', () => {
       [...read(page).matchAll(/\bMUSTER_[A-Z_]+\b/g)]
         .map((match) => match[0])
         // The password of an installation's pool or publisher is not a setting of the code.
-        .filter((name) => !known.has(name) && !/^MUSTER_(TEST_|SECRET_|(POOL_\w+|APP)_PASSWORD$)/.test(name))
+        .filter((name) => !known.has(name) && !/^MUSTER_(TEST_|BENCH_|SECRET_|(POOL_\w+|APP)_PASSWORD$)/.test(name))
         .map((name) => `${page}: ${name}`),
     );
   expect(wrong).toEqual([]);

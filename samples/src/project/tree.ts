@@ -1,6 +1,6 @@
 // Reads commits and the origins of a repository from git, never from a working directory, which may hold any change.
 import { isAbsolute } from 'node:path';
-import { git, MUSTER_BRANCH, resolveCommit, runGit, type SourceRepository } from 'muster/repositories';
+import { BRANCH_NAMED_MUSTER, git, resolveCommit, runGit, type SourceRepository } from 'muster/repositories';
 import { exists } from '../paths.js';
 
 export interface Tree {
@@ -71,7 +71,7 @@ export async function baseBranchOf(
   const branches = (name: string) => [
     `refs/heads/${name}`,
     `refs/remotes/${name}`,
-    ...(name === 'muster' ? [MUSTER_BRANCH] : []),
+    ...(name === 'muster' ? [BRANCH_NAMED_MUSTER] : []),
   ];
   // Only in a bare repository is HEAD the default branch. Elsewhere it is whatever was checked out.
   const head = isBare ? (await runGit(paths.at(-1)!, ['symbolic-ref', '--quiet', 'HEAD'], signal)).stdout.trim() : '';

@@ -15,7 +15,7 @@ export { completedTasks, isInMemory, type RepositorySettings, settingsOf } from 
 export { requireIsolation } from './isolation.js';
 export { keptDirectory } from './kept.js';
 export { MIRRORS, oldEntries, pruneBeside, SITES } from './prune.js';
-export { type Mirror, MUSTER_BRANCH, mirrorOf, pullRequestCommit, remoteCommit } from './remote.js';
+export { BRANCH_NAMED_MUSTER, type Mirror, mirrorOf, pullRequestCommit, remoteCommit } from './remote.js';
 export {
   type ChangedFile,
   changedFiles,

@@ -40,11 +40,11 @@ const MAX_IDS_PER_FETCH = 1000;
 /** The branches that agents create in a mirror. */
 const LOCAL = 'refs/heads/muster/';
 /** Where a mirror has the remote's branch `muster`, beside which no branch `muster/x` could exist. */
-export const MUSTER_BRANCH = 'refs/muster';
+export const BRANCH_NAMED_MUSTER = 'refs/muster';
 
 /** Git finds both by their short names, but prefers a local `muster/x`. */
 const nameInMirror = (name: string): string =>
-  name === 'refs/heads/muster' ? MUSTER_BRANCH : name.replace(LOCAL, 'refs/remotes/muster/');
+  name === 'refs/heads/muster' ? BRANCH_NAMED_MUSTER : name.replace(LOCAL, 'refs/remotes/muster/');
 
 /**
  * Fetches the branches and tags of a repository, and returns its mirror, whose HEAD is the remote's default branch.

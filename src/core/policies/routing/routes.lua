@@ -253,7 +253,11 @@ local function accepting_release(task)
   return best and not has_rejected(best.name, task) and best.name or nil
 end
 
+-- The interval at which a manager dispatches the first task of each list (check-routes.lua).
+local CHECK_MS = 500
+
 return {
+  CHECK_MS = CHECK_MS,
   traits_of = traits_of,
   has_offered = has_offered,
   could_run = could_run,

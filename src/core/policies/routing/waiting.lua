@@ -1,11 +1,10 @@
 -- The list of a route has its ready tasks for which no agent had a free slot.
 --
 -- A listed task has no message. Agents pick it when a slot becomes free (pick.lua). For agents that do not, a manager
--- dispatches the first task of each list regularly (due.lua), and each success makes two more tasks due.
+-- dispatches the first task of each list regularly (check-routes.lua), and each success makes two more tasks due.
 
 -- @include core/queue/task/common
 
-local ROUTES, ROUTE_CHECK_MS, ROUTES_PER_CALL = KEY.routes, 500, 50
 -- The ready index is only a fallback for a listed task. Its checks after the first are deferred.
 local PARKED_MS = 600000
 local MAX_NOTIFIED = 1000
@@ -46,7 +45,8 @@ local function wait_in_list(id, task, route)
   local check_at = now + PARKED_MS + (task.listed_in == route and DEFERRED_MS or 0)
   move_to_list(id, task, route)
   redis.call('ZADD', KEY.ready(task.priority), 'XX', digits(check_at), id)
-  is_recorded[route] = is_recorded[route] or redis.call('ZADD', ROUTES, 'NX', digits(now + ROUTE_CHECK_MS), route)
+  if not is_recorded[route] then redis.call('ZADD', KEY.routes, 'NX', digits(now + lazy.routes.CHECK_MS), route) end
+  is_recorded[route] = true
   if is_first then first_scores[route] = score_of(task) end
   -- Agents that know the first task of a list follow the list until it is empty. The regular dispatch repeats the notice.
   if not is_first or is_announced[route] then return end
@@ -71,35 +71,6 @@ local function wake_successors()
     local entries = redis.call('ZRANGE', KEY.pickList(route), 0, 2 * count - 1, 'WITHSCORES')
     for i = 1, #entries, 2 do
       redis.call('ZADD', KEY.ready(math.floor(entries[i + 1] / pick_band(1, true))), 'XX', NOW, entries[i])
-    end
-  end
-end
-
--- Makes the first task of a list due, and those before it that have another route by now. -> whether it has found one
-local function make_first_due(route)
-  for _, id in ipairs(redis.call('ZRANGE', KEY.pickList(route), 0, BUDGET - 1)) do
-    local task = read_task(id)
-    local is_waiting = task.listed_in == route and task.state == 'ready' and not task.withheld_by
-    if is_waiting then redis.call('ZADD', KEY.ready(task.priority), 'XX', NOW, id) end
-    if is_waiting and policies.route(id, task) == route then return true end
-    if task.listed_in == route then
-      unlist(id, task)
-    else
-      redis.call('ZREM', KEY.pickList(route), id)
-    end
-  end
-  return false
-end
-
-local function check_routes()
-  for _, route in ipairs(redis.call('ZRANGEBYSCORE', ROUTES, '-inf', now, 'LIMIT', 0, ROUTES_PER_CALL)) do
-    -- A pause would withhold the first tasks one by one, and agents would pick the last ones when it ends.
-    local is_paused = has_gates() and redis.call('SISMEMBER', KEY.paused, (decode_route(route))) == 1
-    local is_done = is_paused or make_first_due(route)
-    if redis.call('EXISTS', KEY.pickList(route)) == 0 then
-      redis.call('ZREM', ROUTES, route)
-    else
-      redis.call('ZADD', ROUTES, digits(now + (is_done and ROUTE_CHECK_MS or 0)), route)
     end
   end
 end

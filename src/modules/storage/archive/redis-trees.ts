@@ -302,8 +302,10 @@ function withAllIndexes(runs: readonly RunLine[], tasks: WholeTree['tasks']): Ru
   const stored = new Map(tasks.map(({ id, fields }) => [id, fields]));
   return runs.map((run) => {
     const ids = run.members?.map((key) => joinTaskId(run.id, key)) ?? [run.id];
-    const names = ids.flatMap((id) => stored.get(id)?.tenant ?? []).map(tenantIndex);
-    for (const { state, approval, capability } of ids.flatMap((id) => stored.get(id) ?? [])) {
+    const names: string[] = [];
+    for (const id of ids) {
+      const { tenant, state, approval, capability } = stored.get(id) ?? {};
+      if (tenant !== undefined) names.push(tenantIndex(tenant));
       if (state === 'dead') names.push('label:#dead');
       if (state === 'dead' || approval !== undefined) names.push(`label:#outcomes:{${capability}}`);
     }
