@@ -4,11 +4,12 @@ import { repeat, type Service } from '../../../base/async/service.js';
 import type { Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../../core/emitter.js';
 import type { RetentionStore } from '../../../core/ports/retention/store.js';
-import type { TaskStore } from '../../../core/stores.js';
+import type { QueueStore } from '../../../core/queue/task/store.js';
+import type { TaskRepair } from '../../../core/tasks/recovery/repair-store.js';
 import type { GraphStore } from './store.js';
 
 interface ReviewDeps {
-  readonly ports: { readonly graphs: GraphStore; readonly tasks: TaskStore; readonly clock: Clock };
+  readonly ports: { readonly graphs: GraphStore; readonly tasks: QueueStore & TaskRepair; readonly clock: Clock };
 }
 
 interface SweeperDeps {

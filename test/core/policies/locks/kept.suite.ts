@@ -53,7 +53,9 @@ export function testKeptLocks(make: () => Promise<KeptWorld>): void {
     return (await stage.releaseAll()).ready;
   };
   const leftOfLocks = async () =>
-    (await world.stored()).filter((key) => !/:(task|body|outcome|history|runs|retention|burying)\b/.test(key));
+    (await world.stored()).filter(
+      (key) => !/:(task|body|outcome|history|runs|retention|burying|indexed|label:#(dead|outcomes))\b/.test(key),
+    );
 
   describe('the locks of tasks that have not started', () => {
     const locks = ['db:a'];
