@@ -20,8 +20,13 @@ const PAGES = [
   ['sdk-testing', 'SDK reference: muster/testing', ['muster/testing'], 'guides/testing'],
 ];
 /** The declarations of `muster` that belong on the page of the feature APIs. */
-const FEATURE =
-  /\/src\/(core\/\w+|modules\/[\w-]+|integrations\/chat\/conversations)\/(?!agent|events|requests|output|blobs|breakers|outcomes|tree\/|why\/|patterns\/offer|tasks\/(?!budget))/;
+const FEATURE_SOURCES = [
+  'core/(data/artifacts|messaging/subscriptions|ports|queue/dead-letters|registry|schedules|workflows/histories)/',
+  'core/policies/(?!breakers/)',
+  'modules/(?!views/|automation/patterns/offer)',
+  'integrations/chat/conversations/',
+];
+const FEATURE = new RegExp(`/src/(${FEATURE_SOURCES.join('|')})`);
 /** Public only for Muster's own agents, CLI and simulator. */
 const INTERNAL = /^(Client\.(instance|onBehalfOf)|RunningAgent\.start|Self\.process|MemoryWorld\.(?!clock$)\w+)$/;
 /** Types without a section: internals, and helpers that only compute other types. */
