@@ -15,7 +15,21 @@ const swc = [
 
 const support = (...files) => files.map((file) => `<rootDir>/test/support/${file}`);
 /** Not `setupFiles`, which Jest always loads in its sandbox. */
-const SETUP = support('log-start.cjs', 'seed.cjs', 'hide-addresses.cjs', 'context-storage.ts');
+const SETUP = support('log-start.cjs', 'seed.cjs', 'hide-addresses.cjs');
+
+/** Node can require() these, but Jest's sandbox cannot. */
+const ES_MODULES = [
+  '@agentclientprotocol',
+  '@babel/(parser|types|helper-string-parser|helper-validator-identifier)',
+  '@kubernetes-models',
+  '@octokit/webhooks-methods',
+  'commander',
+  'eventsource-parser',
+  'fast-check',
+  'jose',
+  'kubernetes-models',
+  'pure-rand',
+];
 
 const common = {
   setupFilesAfterEnv: [...SETUP, ...support('omit-certificates.cjs')],
@@ -24,10 +38,7 @@ const common = {
   testEnvironment: '<rootDir>/test/support/environment.cjs',
   transform: { '^.+\\.[tj]s$': swc },
   // OpenTelemetry's exporters call import(), which Jest does not support in CommonJS. swc replaces it with require().
-  // The A2A library requires jose, which is an ES module, as are the packages of Octokit and ACP.
-  transformIgnorePatterns: [
-    '/node_modules/(?!@agentclientprotocol/|@opentelemetry/otlp-exporter-base/|jose/|@octokit/webhooks-methods/)',
-  ],
+  transformIgnorePatterns: [`/node_modules/(?!(${[...ES_MODULES, '@opentelemetry/otlp-exporter-base'].join('|')})/)`],
   // Sources import './x.js' as Node will see them after the build; Jest reads the .ts beside it.
   moduleNameMapper: {
     '^muster$': '<rootDir>/src/index.ts',

@@ -108,7 +108,7 @@ async function main() {
         await Promise.all(some.map((i) => client.submit('work', { kind: i % KINDS, n: i })));
         process.stderr.write(`${n + some.length} submitted\n`);
       }
-      for (let kept = 0; kept < LETTERS; ) {
+      for (let kept = 0; kept < LETTERS;) {
         await delay(1000);
         kept = await letters.count();
         process.stderr.write(`${kept} letters kept\n`);

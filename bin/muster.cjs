@@ -5,8 +5,8 @@ const { existsSync } = require('node:fs');
 const { enableCompileCache } = require('node:module');
 const { join } = require('node:path');
 
-// From Node 22 on: keeps the compiled modules for the next command, which then starts a sixth faster.
-enableCompileCache?.();
+// Keeps the compiled modules for the next command, which then starts a sixth faster.
+enableCompileCache();
 
 const root = join(__dirname, '..');
 const main = join(root, 'dist/interfaces/cli/main.js');

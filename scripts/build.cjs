@@ -66,7 +66,7 @@ function buildSamples() {
     outdir: join(fresh, 'samples'),
     format: 'cjs',
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     sourcemap: process.argv.includes('--sourceMap'),
   });
 }

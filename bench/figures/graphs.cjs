@@ -26,7 +26,7 @@ async function againstBullmq(world, figure, target, shape, ...size) {
   const peer = await stage.start('bullmq-client', 'peers/bullmq.cjs', { ...bullmq, role: 'client' });
   // Warm-up: the agent learns that its tasks are short, and Node optimizes hot code.
   for (const side of [client, peer]) {
-    for (let tasks = 0; tasks < WARM_TASKS; ) tasks += (await side.ask('run', shape, ...size)).tasks;
+    for (let tasks = 0; tasks < WARM_TASKS;) tasks += (await side.ask('run', shape, ...size)).tasks;
   }
   const { others, ...answers } = await inTurn(world.rounds, stage, {
     muster: () => client.ask('run', shape, ...size),

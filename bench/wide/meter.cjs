@@ -27,7 +27,7 @@ class Meter {
 
   /** Waits for what the previous call has left to do, such as storing its events. */
   async #quietCommands(quietMs) {
-    for (let before = await this.#commands(); ; ) {
+    for (let before = await this.#commands(); ;) {
       await pause(quietMs);
       const commands = await this.#commands();
       if (commands === before) return commands;

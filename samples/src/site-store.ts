@@ -46,8 +46,7 @@ export interface ExternalRelease extends Release {
 
 /** A stored site has at least one release, and the last one is live unless it is unconfirmed. */
 export type Site =
-  | ServedSite
-  | { readonly kind: 'external'; readonly name: string; readonly releases: readonly ExternalRelease[] };
+  ServedSite | { readonly kind: 'external'; readonly name: string; readonly releases: readonly ExternalRelease[] };
 export interface ServedSite {
   readonly kind: 'served';
   readonly name: string;

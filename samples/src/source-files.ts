@@ -23,7 +23,7 @@ export interface Unparsed {
 /** The syntax tree of a script. The extension of `file` selects the dialect. */
 export function parseScript(file: string, source: string): File | Unparsed {
   if (source.length > maxSourceBytes) return { problem: 'Larger than 512 KiB.' };
-  const plugins: ParserPlugin[] = ['decorators-legacy', 'decoratorAutoAccessors', 'deprecatedImportAssert'];
+  const plugins: ParserPlugin[] = ['decorators-legacy', 'decoratorAutoAccessors'];
   if (/\.[cm]?tsx?$/.test(file)) plugins.push(['typescript', { dts: /\.d\.[cm]?ts$/.test(file) }]);
   // In a .ts file, `<T>value` is a type assertion.
   if (!/\.[cm]?ts$/.test(file)) plugins.push('jsx');

@@ -13,7 +13,7 @@ exports.buildOpenTelemetry = function buildOpenTelemetry(src, dist) {
     outfile: join(dist, `${MODULE}.js`),
     bundle: true,
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     external: ['@opentelemetry/api'],
     // The package debug loads this one if it is installed. The bundle must not depend on that.
     alias: { 'supports-color': join(__dirname, 'empty.cjs') },

@@ -16,18 +16,17 @@ const {
 const { join, resolve } = require('node:path');
 
 const root = resolve(__dirname, '../..');
-const OLDEST = [20, 19];
+const OLDEST = 26;
 const MODULES = join(root, 'node_modules');
 /** npm writes this list of packages when an installation has succeeded. */
 const INSTALLED = 'node_modules/.package-lock.json';
 
 /** Exits with an explanation if this Node version is too old. */
 function requireNode() {
-  const [major, minor] = process.versions.node.split('.').map(Number);
-  if (major > OLDEST[0] || (major === OLDEST[0] && minor >= OLDEST[1])) return;
+  if (Number.parseInt(process.versions.node, 10) >= OLDEST) return;
   fail(
-    `Muster needs Node ${OLDEST.join('.')} or newer and this is ${process.versions.node}, so nothing was started.\n` +
-      'Next: install Node 22 or 24 from https://nodejs.org, or `nvm install 22`.',
+    `Muster needs Node ${OLDEST} or newer and this is ${process.versions.node}, so nothing was started.\n` +
+      `Next: install it from https://nodejs.org, or run 'nvm install ${OLDEST}'.`,
   );
 }
 

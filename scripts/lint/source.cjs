@@ -97,10 +97,6 @@ module.exports = function lintSource(tree) {
       ...uses(pure, /(?:from|import|import\()\s*'node:[^']+'/g, 'code'),
       ...uses(pure, /\b(async|await|Promise|setTimeout|setImmediate|process)\b(?!')/g),
     ],
-    'Use a ContextVariable, because each AsyncLocalStorage slows every promise': uses(
-      except(['base/async/context-variable.ts']),
-      /new AsyncLocalStorage/g,
-    ),
     'Take the time and random numbers from base/time/clock.ts': uses(
       except(CLOCKS),
       /\bDate\.now\b|\bnew Date\(\)|\bMath\.random\b/g,

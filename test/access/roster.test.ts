@@ -30,13 +30,13 @@ it('accepts names that are only similar', () => {
   expect(readRoster({ agents, users }).users).toEqual(users);
 });
 
-it('accepts a roster exactly when every agent and client name is unambiguous and survives YAML parsing', () => {
+it('accepts a roster exactly when every agent and client name is unambiguous and survives YAML parsing', async () => {
   const id = fc.constantFrom('a', 'a-b', 'a-b-c', 'b', 'ab', '007', 'no', 'null', '1e3');
   const agent = fc.record({ id, pool: fc.boolean(), capabilities: fc.array(id, { minLength: 1, maxLength: 2 }) });
   const user = fc.record({ name: id, role: fc.constant('publisher'), instances: fc.array(id, { maxLength: 2 }) });
   const hasTwice = (names: readonly string[]) => new Set(names).size < names.length;
   const roster = fc.record({ agents: fc.array(agent, { maxLength: 3 }), users: fc.array(user, { maxLength: 2 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(roster, (given) => {
       const { agents: some, users } = given;
       const ids = some.map((one) => one.id);

@@ -7,9 +7,9 @@ function aCache(maxBytes: number) {
   return { clock, cache: new Cache<string>(clock, { maxBytes, maxAgeMs: 1000 }) };
 }
 
-it('never holds more than its bytes, nor a value that was replaced', () => {
+it('never holds more than its bytes, nor a value that was replaced', async () => {
   const writes = fc.array(fc.tuple(fc.constantFrom(...'abcdefgh'), fc.nat(7000)), { maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(writes, (all) => {
       const { cache } = aCache(10_000);
       const latest = new Map<string, string>();

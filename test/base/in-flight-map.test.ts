@@ -21,8 +21,8 @@ const contentOf = (map: Map<number, number> | InFlightMap<number, number>): unkn
 ];
 
 describe('InFlightMap', () => {
-  it('matches a Map in content and order, even if entries are deleted during iteration', () => {
-    fc.assert(
+  it('matches a Map in content and order, even if entries are deleted during iteration', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const map = new InFlightMap<number, number>();
         const expected = new Map<number, number>();

@@ -85,7 +85,7 @@ it('lists only the first problem of a large payload', () => {
   expect(check({ items: text }, Array(10_000).fill(1))).toEqual(['0 must be string']);
 });
 
-it('compiles a schema whatever values its keywords have', () => {
+it('compiles a schema whatever values its keywords have', async () => {
   const names =
     'type enum required items prefixItems properties patternProperties dependencies not oneOf if then pattern format nullable id $ref $defs minimum exclusiveMinimum multipleOf uniqueItems contains maxContains';
   const { schema } = fc.letrec((tie) => ({
@@ -97,7 +97,7 @@ it('compiles a schema whatever values its keywords have', () => {
       fc.array(tie('value'), { maxLength: 2 }),
     ),
   }));
-  fc.assert(
+  await fc.assert(
     fc.property(schema, (one) => !isUnchecked(check(one, {}))),
     { numRuns: 300 },
   );

@@ -79,8 +79,8 @@ describe('a document with every kind of value, whitespace and escape', () => {
   })).value;
   const space = fc.constantFrom('', ' ', '\r\n\t');
 
-  it('is parsed as JSON.parse parses it', () => {
-    fc.assert(
+  it('is parsed as JSON.parse parses it', async () => {
+    await fc.assert(
       fc.property(json, space, (value, between) => {
         const given = written(value, between);
         expect(readJson(Buffer.from(given))).toEqual({ value: JSON.parse(given) });
@@ -89,8 +89,8 @@ describe('a document with every kind of value, whitespace and escape', () => {
     );
   });
 
-  it('is rejected if it has a duplicate key at any depth', () => {
-    fc.assert(
+  it('is rejected if it has a duplicate key at any depth', async () => {
+    await fc.assert(
       fc.property(json, json, json, space, (one, other, around, between) => {
         const twice = `{"x\\"":${written(one, between)},${between}"y":0,"x\\""${between}:${written(other, between)}}`;
         const given = `[${written(around, between)},${twice}]`;
@@ -131,8 +131,8 @@ describe('bytes', () => {
       expect(read(type)).toEqual({ problem: expect.stringContaining('0xFC') });
   });
 
-  it('are always either decoded to one string or rejected', () => {
-    fc.assert(
+  it('are always either decoded to one string or rejected', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         const read = readText(bytes, 'utf-8');
         const lossy = Buffer.from(bytes).toString();

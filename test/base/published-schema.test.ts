@@ -95,7 +95,7 @@ const stored = (value: unknown): unknown => JSON.parse(JSON.stringify(value) ?? 
 const client = new Ajv2020({ strict: false, logger: false });
 addFormats(client);
 
-it.each(['input', 'output'] as const)('accepts every %s of a generated schema', (side) => {
+it.each(['input', 'output'] as const)('accepts every %s of a generated schema', async (side) => {
   let accepted = 0;
   const property = fc.property(fc.oneof(recipes(1), recipes(2), recipes(3)), (recipe) => {
     const [schema, values] = build(recipe);
@@ -111,7 +111,7 @@ it.each(['input', 'output'] as const)('accepts every %s of a generated schema', 
       expect([value, check(value), checkInClient({ value })]).toEqual([value, [], true]);
     }
   });
-  fc.assert(property, { numRuns: 150, examples: LEAVES.map((leaf): [Recipe] => [leaf]) });
+  await fc.assert(property, { numRuns: 150, examples: LEAVES.map((leaf): [Recipe] => [leaf]) });
   expect(accepted).toBeGreaterThan(400);
 });
 

@@ -14,8 +14,8 @@ const FORMATS: ((date: Date) => unknown)[] = [
 ];
 const time = fc.integer({ min: 1.7e12, max: 2.1e12 });
 
-it('accepts the time in common formats, and neither another time nor another change', () => {
-  fc.assert(
+it('accepts the time in common formats, and neither another time nor another change', async () => {
+  await fc.assert(
     fc.property(fc.constantFrom(...FORMATS), time, time, (format, then, now) => {
       const text = (at: number, usd = 5) => `Pay ${usd} at ${format(new Date(at))}?`;
       const isSame = (after: string) => changedReadings(text(then), after, { before: then, after: now }) !== undefined;

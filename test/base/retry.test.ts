@@ -30,8 +30,8 @@ describe('backoffMs', () => {
     expect(backoffMs({ base_ms: 1 }, 1, 0)).toBe(1);
   });
 
-  it('stays within 1 and the cap, in whole ms, however many attempts failed', () => {
-    fc.assert(
+  it('stays within 1 and the cap, in whole ms, however many attempts failed', async () => {
+    await fc.assert(
       fc.property(policies, fc.integer({ min: 1, max: 1000 }), chance, (policy, failed, random) => {
         const ms = backoffMs(policy, failed, random);
         expect(Number.isInteger(ms)).toBe(true);
@@ -41,8 +41,8 @@ describe('backoffMs', () => {
     );
   });
 
-  it('never lowers its upper bound from one failure to the next', () => {
-    fc.assert(
+  it('never lowers its upper bound from one failure to the next', async () => {
+    await fc.assert(
       fc.property(policies, fc.integer({ min: 1, max: 1000 }), (policy, failed) => {
         expect(maxBackoffMs(policy, failed + 1)).toBeGreaterThanOrEqual(maxBackoffMs(policy, failed));
       }),

@@ -14,12 +14,12 @@ it.each(['', '\r', ' ', '\t\r\n', '""', "''\r", '" "'])('an empty value, %j, cou
   expect(config(Object.fromEntries(Object.keys(plain).map((name) => [name, empty])))).toEqual(plain);
 });
 
-it('ignores the whitespace and quotes that files put around values', () => {
+it('ignores the whitespace and quotes that files put around values', async () => {
   const around = fc.constantFrom(['', ''], ['', '\r'], [' ', ' \r\n'], ['"', '"'], ["'", "'\r"], ['" ', ' "']);
   const [amqp, redis] = ['amqp://u:p@127.0.0.1:1,amqp://u:p@127.0.0.1:2', 'redis://127.0.0.1:2'];
   const given = { AMQP_URL: amqp, REDIS_URL: redis, MUSTER_API_RATE: '5000', MUSTER_TOPOLOGY: 'check' };
   const plain = config(given);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(around, { minLength: 4, maxLength: 4 }), (edges) => {
       const written = Object.entries(given).map(([name, value], i) => [name, edges[i]!.join(value)]);
       expect(config(Object.fromEntries(written))).toEqual(plain);

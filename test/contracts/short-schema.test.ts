@@ -43,7 +43,7 @@ describe('the short form', () => {
     });
   });
 
-  it('accepts input that has every required field with the right type', () => {
+  it('accepts input that has every required field with the right type', async () => {
     const withValues = shortForm.chain((form) =>
       fc.tuple(
         fc.constant(form),
@@ -51,7 +51,7 @@ describe('the short form', () => {
         fc.boolean(),
       ),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(withValues, ([form, input, sparse]) => {
         const given = Object.fromEntries(Object.entries(input).filter(([field]) => !(sparse && form[field]![1])));
         expect(validator(schemaOf(asText(form)))(given)).toBe(true);
@@ -59,8 +59,8 @@ describe('the short form', () => {
     );
   });
 
-  it('rejects input with a missing required field or a wrong type', () => {
-    fc.assert(
+  it('rejects input with a missing required field or a wrong type', async () => {
+    await fc.assert(
       fc.property(shortForm, (form) => {
         const valid = validator(schemaOf(asText(form)));
         const good = Object.fromEntries(
@@ -148,8 +148,8 @@ describe('a JSON Schema', () => {
     expect(schemaOf(schema)).toBe(schema);
   });
 
-  it('is the output of the short form, so conversion is idempotent', () => {
-    fc.assert(
+  it('is the output of the short form, so conversion is idempotent', async () => {
+    await fc.assert(
       fc.property(shortForm, (form) => {
         const once = schemaOf(asText(form));
         expect(schemaOf(once)).toBe(once);

@@ -276,11 +276,11 @@ describe.each(MESSAGES)('%s', (name) => {
     expect(fieldsOf(schemaNow(name)).filter((field) => !shown.has(field))).toEqual([]);
   });
 
-  it('is parsed identically with unknown fields in any of its objects', () => {
+  it('is parsed identically with unknown fields in any of its objects', async () => {
     const field = fc.string({ maxLength: 12 }).map((text) => `of a later version ${text}`);
     const added = fc.dictionary(field, fc.jsonValue({ maxDepth: 2 }), { minKeys: 1, maxKeys: 2 });
     const message = fc.constantFrom(...samples);
-    fc.assert(
+    await fc.assert(
       fc.property(message, fc.nat(), added, (sample, where, more) => {
         const strange = structuredClone(sample);
         const objects = objectsIn(strange);

@@ -25,9 +25,9 @@ describe('[describe] a timestamp', () => {
   const date = fc.date({ min: new Date('1971-01-01'), max: new Date('2999-12-31'), noInvalidDate: true });
   const pad = (number: number): string => String(number).padStart(2, '0');
 
-  it('is parsed identically in every notation', () => {
+  it('is parsed identically in every notation', async () => {
     const offset = fc.integer({ min: -14 * 60, max: 14 * 60 });
-    fc.assert(
+    await fc.assert(
       fc.property(date, offset, fc.constantFrom('T', 't', ' '), fc.constantFrom(':', ''), (at, minutes, t, colon) => {
         const whole = new Date(Math.floor(at.getTime() / 1000) * 1000);
         const local = new Date(whole.getTime() + minutes * 60_000).toISOString();
@@ -39,13 +39,13 @@ describe('[describe] a timestamp', () => {
     );
   });
 
-  it('is rejected for a nonexistent day', () => {
+  it('is rejected for a nonexistent day', async () => {
     const day = fc.record({
       year: fc.integer({ min: 1970, max: 2999 }),
       month: fc.integer({ min: 0, max: 13 }),
       day: fc.integer({ min: 0, max: 32 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(day, ({ year, month, day }) => {
         const utc = new Date(Date.UTC(year, month - 1, day));
         const exists = utc.getUTCMonth() === month - 1 && utc.getUTCDate() === day;

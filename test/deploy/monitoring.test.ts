@@ -224,7 +224,7 @@ describe('alerts', () => {
       ([line, first, second]) => {
         const words = (first ?? second!).split(' ');
         let command = program;
-        for (let next = command; next !== undefined; ) {
+        for (let next = command; next !== undefined;) {
           command = next;
           next = command.commands.find((child) => child.name() === words[0])!;
           if (next !== undefined) words.shift();

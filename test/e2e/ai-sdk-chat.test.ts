@@ -1,5 +1,5 @@
-// The chat of the AI SDK, in versions 6 and 7, never keeps the text of a run that failed. Version 7 requires Node 22, so
-// it is installed into a temporary project.
+// The chat of the AI SDK, in versions 6 and 7, never keeps the text of a run that failed. Version 7 is
+// installed into a temporary project.
 import { fork, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

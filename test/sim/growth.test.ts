@@ -32,7 +32,7 @@ it('a relay marks its copies as duplicates even when it sends many together', as
   dispatcher.dispatch(sent, 4);
   await world.until(dispatcher.flushed());
   let marked = 0;
-  for (let got = await ports.bus.get(taskQueue(prefix, 'busy', 2)); got; ) {
+  for (let got = await ports.bus.get(taskQueue(prefix, 'busy', 2)); got;) {
     if (got.message.headers[COPY_HEADER] !== undefined) marked += 1;
     got.ack();
     got = await ports.bus.get(taskQueue(prefix, 'busy', 2));

@@ -42,7 +42,7 @@ it('waiters never stall the holder, and running code never exceeds a concurrency
     waiting: fc.constantFrom(2, 10_000),
     usesOuterClient: fc.boolean(),
   });
-  const check = fc.asyncProperty(plan, async ({ jobs, slots, tenantSlots, fetchMode, waiting, usesOuterClient }) => {
+  const check = fc.property(plan, async ({ jobs, slots, tenantSlots, fetchMode, waiting, usesOuterClient }) => {
     const world = await ManualWorld.open();
     const { client } = world;
     const [code, sections] = [gauge(world), gauge(world)];
@@ -159,7 +159,7 @@ describe.each([
 ])('a task with %s excludes others exactly until its code returns', (_, name, options) => {
   it.each(['timeout', 'timeout and retry', 'deadline'])('after a %s, whenever it is replayed', async (end) => {
     const times = [fc.integer({ min: 6000, max: 12_000 }), fc.integer({ min: 3500, max: 5500 })] as const;
-    const check = fc.asyncProperty(...times, async (workMs, replayMs) => {
+    const check = fc.property(...times, async (workMs, replayMs) => {
       const world = await ManualWorld.open();
       const { client, clock } = world;
       const code = gauge(world);

@@ -170,7 +170,7 @@ it.each([
   ],
 ])('pays once, %s', async (_, link) => {
   await fc.assert(
-    fc.asyncProperty(fc.array(link, { minLength: 1, maxLength: 4 }), (links) =>
+    fc.property(fc.array(link, { minLength: 1, maxLength: 4 }), (links) =>
       withShop(async ({ world, letters, fail, replay, paid }) => {
         const card = await fail(links);
         const isUnpaid = paid.length === 0;

@@ -218,7 +218,7 @@ export async function report(
 ): Promise<string> {
   let shortest = steps.slice(0, found.at);
   let about = found.about;
-  for (let size = Math.ceil(shortest.length / 2), tries = 0; size >= 1 && tries < 400; ) {
+  for (let size = Math.ceil(shortest.length / 2), tries = 0; size >= 1 && tries < 400;) {
     let shorter = false;
     for (let from = 0; from < shortest.length && tries < 400; from += size, tries++) {
       const without = [...shortest.slice(0, from), ...shortest.slice(from + size)];

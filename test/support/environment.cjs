@@ -43,10 +43,4 @@ module.exports = class Environment extends TestEnvironment {
     // Every read of a property of the sandbox's global object calls into Node. A top-level constant hides the property.
     runInContext(`const { ${CONSTANT_GLOBALS} } = this;`, this.getVmContext());
   }
-
-  async teardown() {
-    // Set by context-storage.ts.
-    for (const scope of [this.global, globalThis]) scope.musterContextStorage?.disable();
-    await super.teardown();
-  }
 };

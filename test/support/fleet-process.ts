@@ -151,7 +151,7 @@ async function perform(input: unknown, context: Context): Promise<unknown> {
     await (asks.breaker === undefined ? ask() : context.breaker(asks.breaker, ask));
   }
   if (exits) process.exit(1);
-  if (blocking) for (const end = performance.now() + ms; performance.now() < end; );
+  if (blocking) for (const end = performance.now() + ms; performance.now() < end;);
   else if (ms > 0) await delay(ms);
   return { say, agent: context.agent, attempt: context.attempt, pid: process.pid };
 }

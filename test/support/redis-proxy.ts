@@ -66,7 +66,7 @@ class RespSplitter implements Splitter<RedisUnit> {
 
 function wordsOf(bytes: Buffer, most: number): string[] {
   const words: string[] = [];
-  for (let at = bytes.indexOf('\r\n') + 2; words.length < most && at < bytes.length; ) {
+  for (let at = bytes.indexOf('\r\n') + 2; words.length < most && at < bytes.length;) {
     const line = bytes.indexOf('\r\n', at);
     const end = endOfValue(bytes, at)!;
     words.push(bytes.toString('utf8', line + 2, end - 2));

@@ -177,7 +177,7 @@ class HttpAttempt {
 
   async #await(commands: Command[], codes: Readonly<Record<string, Code>> = {}): Promise<void> {
     const open = () => commands.filter(({ name }) => !this.#completions.has(name));
-    for (let mode = 'poll'; open().length > 0; ) {
+    for (let mode = 'poll'; open().length > 0;) {
       const { run = [], idle } = await this.#turn({ steps: open(), mode });
       mode = idle ? 'suspend' : run.length > 0 ? 'poll' : 'wait';
       const start = async ({ name, ticket }: { name: string; ticket: string }): Promise<void> => {

@@ -140,7 +140,7 @@ export class Stage {
   async releaseAll(): Promise<{ ready: string[]; ended: string[] }> {
     const ready: string[] = [];
     const ended: string[] = [];
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const answer = await this.store.release(500);
       ready.push(...answer.ready.map(({ id }) => id));
       ended.push(...answer.ended.map(({ id }) => id));

@@ -1,4 +1,4 @@
-// A promise with the functions that settle it, like Promise.withResolvers(), which Node 20 lacks.
+// Promise.withResolvers() for a promise that nobody may await.
 import { markHandled } from './mark-handled.js';
 
 /** Without a value, it can serve as a listener of any event. */
@@ -6,10 +6,6 @@ type Resolve<T> = [T] extends [undefined] ? () => void : (value: T) => void;
 
 /** A rejection that nobody awaits is not reported as unhandled. */
 export function deferred<T = undefined>() {
-  let resolve!: Resolve<T>;
-  let reject!: (error: unknown) => void;
-  const promise = new Promise<T>((...settle) => {
-    [resolve, reject] = settle as [Resolve<T>, typeof reject];
-  });
-  return { promise: markHandled(promise), resolve, reject };
+  const { promise, resolve, reject } = Promise.withResolvers<T>();
+  return { promise: markHandled(promise), resolve: resolve as Resolve<T>, reject };
 }

@@ -1,7 +1,8 @@
 // Counts the running calls of a program's handlers, so that a shutdown can wait for them. A handler that is itself
 // waiting for a shutdown does not count meanwhile, since the two would deadlock.
+
+import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Cancel, Clock } from '../time/clock.js';
-import { ContextVariable } from './context-variable.js';
 
 interface Call {
   /** The shutdowns that it waits for. */
@@ -9,7 +10,7 @@ interface Call {
   readonly onChange: () => void;
 }
 
-const current = new ContextVariable<Call>();
+const current = new AsyncLocalStorage<Call>();
 
 /** Wrap every promise of a shutdown that a program receives, since the program may be in one of the handlers. */
 export function excusingCaller(shutdown: Promise<void>): Promise<void> {

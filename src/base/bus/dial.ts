@@ -91,7 +91,7 @@ function readCloseReason(
     socket.setTimeout(settings.timeout, () => socket.destroy(new Error('no response')));
     socket.on('error', reject);
     socket.on('close', () => end());
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       received = Buffer.concat([received, chunk]);
       while (received.length >= 8 && received.length >= received.readUInt32BE(3) + 8) {
         const size = received.readUInt32BE(3);

@@ -33,7 +33,7 @@ const MAX_CAUSES = 10;
 /** The thrown value and its causes, outermost first. The `ai` package calls the cause of its RetryError `lastError`. */
 export function causesOf(thrown: unknown): unknown[] {
   const chain: unknown[] = [];
-  for (let at = thrown; at !== undefined && at !== null && chain.length <= MAX_CAUSES; ) {
+  for (let at = thrown; at !== undefined && at !== null && chain.length <= MAX_CAUSES;) {
     chain.push(at);
     at = propertyOf(at, 'cause') ?? propertyOf(at, 'lastError');
   }

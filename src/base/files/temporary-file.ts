@@ -27,7 +27,7 @@ export class TemporaryFile {
 
   read(position: number, length: number): Buffer {
     const bytes = Buffer.allocUnsafe(length);
-    for (let at = 0; at < length; ) at += readSync(this.#descriptor, bytes, at, length - at, position + at);
+    for (let at = 0; at < length;) at += readSync(this.#descriptor, bytes, at, length - at, position + at);
     return bytes;
   }
 

@@ -54,9 +54,7 @@ interface PgPool {
 
 /** What opens transactions: a Pool of pg, a Drizzle database or a PrismaClient. */
 export type Database =
-  | PgPool
-  | { transaction(work: never): PromiseLike<unknown> }
-  | { $transaction(work: never): PromiseLike<unknown> };
+  PgPool | { transaction(work: never): PromiseLike<unknown> } | { $transaction(work: never): PromiseLike<unknown> };
 
 /** The type of the transactions of a database. */
 export type TransactionOf<Db> = Db extends { $transaction(work: (transaction: infer Tx) => never): unknown }

@@ -7,7 +7,7 @@ import type { MusterError } from '../errors/muster-error.js';
 /** By feature; package.json lists the same packages. If two features need the same one, an error names the first. */
 export const OPTIONAL_PACKAGES = {
   'Serving metrics': ['prom-client'],
-  'The HTTP API': ['fastify', '@fastify/rate-limit', 'light-my-request', 'prom-client'],
+  'The HTTP API': ['fastify', '@fastify/rate-limit', 'prom-client'],
   'Cross-origin requests to the HTTP API': ['@fastify/cors'],
   'Live events over WebSocket': ['ws'],
   'The MCP server': ['@modelcontextprotocol/server', '@modelcontextprotocol/node'],

@@ -1,6 +1,7 @@
 // Finds the Redis Cluster node that owns a partition's keys. They all hash to one slot (slot.ts), so a process needs
 // only ordinary connections to that node. The owner is looked up on every connect.
 import { isIP } from 'node:net';
+import type { ConnectionOptions } from 'node:tls';
 import type { Redis, RedisOptions } from 'ioredis';
 import { sleep, systemClock, systemRandom } from '../time/clock.js';
 import type { HostPort } from './address.js';
@@ -38,14 +39,14 @@ export class ClusterConnector extends DirectConnector {
   readonly #search: SlotSearch;
   /** The connection's options, which ioredis rereads on every connect. */
   readonly #options: RedisOptions;
-  readonly #tls: RedisOptions['tls'];
+  readonly #tls: ConnectionOptions | undefined;
   readonly #given: readonly HostPort[];
   #known: readonly HostPort[] = [];
 
   constructor(options: RedisOptions, search: SlotSearch) {
     super(options);
     this.#options = options;
-    this.#tls = options.tls;
+    this.#tls = options.tls as ConnectionOptions | undefined;
     this.#search = search;
     this.#given = search.nodes ?? [{ host: options.host ?? 'localhost', port: options.port ?? 6379 }];
   }

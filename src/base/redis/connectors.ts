@@ -1,7 +1,9 @@
 // ioredis connectors that handle every socket error. ioredis handles only one error per socket, but over TLS Node may
 // emit a second, such as a server alert after the client has given up. An unhandled error would terminate the process.
 // They also send each server's host name by SNI, which ioredis omits, and by which a proxy selects the server.
+
 import { isIP } from 'node:net';
+import type { ConnectionOptions } from 'node:tls';
 import { SentinelConnector } from 'ioredis';
 import { StandaloneConnector } from 'ioredis/built/connectors/index.js';
 
@@ -25,7 +27,7 @@ export class DirectConnector extends StandaloneConnector {
   }
 
   override async connect(emit: Emit): Promise<Stream> {
-    const { tls } = this.#shared;
+    const tls = this.#shared.tls as ConnectionOptions | undefined;
     if (tls) this.options = { ...this.#shared, tls: { ...serverNameOf(this.#shared as Place), ...tls } };
     return destroyedByErrors(await super.connect(emit));
   }

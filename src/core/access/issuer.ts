@@ -26,16 +26,7 @@ export interface SigningKey {
   readonly algorithms: readonly SigningAlgorithm[];
 }
 export type SigningAlgorithm =
-  | 'RS256'
-  | 'RS384'
-  | 'RS512'
-  | 'PS256'
-  | 'PS384'
-  | 'PS512'
-  | 'ES256'
-  | 'ES384'
-  | 'ES512'
-  | 'EdDSA';
+  'RS256' | 'RS384' | 'RS512' | 'PS256' | 'PS384' | 'PS512' | 'ES256' | 'ES384' | 'ES512' | 'EdDSA';
 
 const BY_CURVE: Readonly<Record<string, readonly SigningAlgorithm[]>> = {
   prime256v1: ['ES256'],

@@ -3,7 +3,7 @@
 //
 // Only clients read it. A timer or socket of Muster that a handler starts by chance inherits the context, and stays
 // unaffected because Muster sets the context again wherever it calls a program's code.
-import { ContextVariable } from '../../base/async/context-variable.js';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Await } from '../../base/waiting.js';
 import type { LockHolder } from '../policies/locks/keeper.js';
 import type { Untrusted } from '../queue/task/untrusted/contract.js';
@@ -41,7 +41,7 @@ export interface RunningWork {
   onUntrusted(mark: Untrusted): Promise<void>;
 }
 
-const current = new ContextVariable<RunningWork | undefined>();
+const current = new AsyncLocalStorage<RunningWork | undefined>();
 
 export const currentWork = (): RunningWork | undefined => current.getStore();
 

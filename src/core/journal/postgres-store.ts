@@ -113,7 +113,7 @@ export class PostgresJournal implements Journal, Chain {
   async #copy(): Promise<void> {
     const head = await this.#stream.head();
     if (head === undefined || head.hash === this.#copiedHash) return;
-    for (let count = PAGE; count === PAGE; ) {
+    for (let count = PAGE; count === PAGE;) {
       const { copied } = await this.#state(this.#tables.query);
       // If Redis no longer has the last copied entry, its ids may have restarted, so the whole stream is compared.
       const [same] = copied === undefined ? [] : await this.#stream.page({ before: nextId(copied.id), limit: 1 });
@@ -184,7 +184,7 @@ export class PostgresJournal implements Journal, Chain {
 
   async eraseCopies(tenant: string, owns: (entry: JournalEntry) => Promise<boolean>): Promise<void> {
     await this.#catchUp();
-    for (let [after, size] = ['0-0', PAGE]; size === PAGE; ) {
+    for (let [after, size] = ['0-0', PAGE]; size === PAGE;) {
       const page = await this.#page({ after, limit: PAGE, filter: { of: 'decisions' } });
       [after, size] = [page.at(-1)?.id ?? after, page.length];
       const isOwn = await Promise.all(page.map((link) => isErasable(link) && owns(toEntry(link))));
@@ -231,7 +231,7 @@ export class PostgresJournal implements Journal, Chain {
     await this.#catchUp();
     const [total] = await this.#tables.query<{ count: string }>(`SELECT count(*) FROM ${this.#tables.schema}.journal`);
     let read = 0;
-    for (let after = '0-0'; ; ) {
+    for (let after = '0-0'; ;) {
       const page = await this.#page({ after, limit: PAGE });
       read += page.length;
       onProgress?.(read, Number(total!.count));

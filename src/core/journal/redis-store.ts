@@ -173,7 +173,7 @@ export class RedisJournal implements Journal, Chain {
     const streams = onProgress === undefined ? [] : [this.#keys.journal, this.#keys.keptDecisions];
     const [recent = 0, kept = 0] = await callStore(() => Promise.all(streams.map((key) => this.#redis.xlen(key))));
     let read = 0;
-    for (let after = '0-0'; ; ) {
+    for (let after = '0-0'; ;) {
       const page = await this.page({ after, limit: PAGE });
       read += page.length;
       onProgress?.(read, recent + kept);

@@ -40,7 +40,7 @@ export async function lastEntries(
 ): Promise<JournalEntry[]> {
   const found: JournalEntry[] = [];
   let before: string | undefined;
-  for (let read = 0; found.length < limit; ) {
+  for (let read = 0; found.length < limit;) {
     const page = await journal.read({ limit: PAGE, before, filter });
     read += page.length;
     onProgress(read);
@@ -61,7 +61,7 @@ export async function entriesAfter(
   limit: number,
 ): Promise<{ readonly entries: readonly JournalEntry[]; readonly upTo: string }> {
   const found: JournalEntry[] = [];
-  for (let upTo = after; ; ) {
+  for (let upTo = after; ;) {
     const page = await journal.read({ after: upTo, limit: PAGE, filter });
     for (const entry of page) {
       upTo = entry.id;

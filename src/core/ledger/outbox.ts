@@ -47,7 +47,7 @@ export function drainer<Value>(
 ): () => Promise<void> {
   return coalesced(async () => {
     let damaged: string | undefined;
-    for (let isDrained = false; !isDrained; ) {
+    for (let isDrained = false; !isDrained;) {
       const page = await outbox.oldest(topic, PAGE);
       if (page.length === 0) break;
       const entries = page.flatMap(({ text, micros }) => {

@@ -56,7 +56,7 @@ export function momentAfter(recurrence: Recurrence, instant: number): number | u
 /** The next occurrences after an instant, in order. */
 export function momentsAfter(recurrence: Recurrence, instant: number, count: number): number[] {
   const found: number[] = [];
-  for (let at = momentAfter(recurrence, instant); at !== undefined && found.length < count; ) {
+  for (let at = momentAfter(recurrence, instant); at !== undefined && found.length < count;) {
     found.push(at);
     at = momentAfter(recurrence, at);
   }

@@ -45,7 +45,7 @@ export class ScheduledTrees {
     if (likely !== undefined && isActive(root, likely)) return true;
     this.#active.delete(root);
     // Reading a tree is not atomic: a task may add a child and finish during it. So read until no member is new.
-    for (let known = 0; ; ) {
+    for (let known = 0; ;) {
       const members = (await membersOf(tasks, root)).filter((task) => isAttached(root, task));
       const active = members.findLast(({ status }) => !isFinal(status));
       if (active !== undefined) {

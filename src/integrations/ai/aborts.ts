@@ -4,7 +4,7 @@
 // neither a task nor a step completes with what a streamed loop had written when it timed out, which streamText()
 // returns as its result.
 
-import { ContextVariable } from '../../base/async/context-variable.js';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { onAbort } from '../../base/async/on-abort.js';
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { NonRetryableError } from '../../base/errors/retry-errors.js';
@@ -44,7 +44,7 @@ const loops = new WeakMap<Steps, Loops>();
 /** The loop whose timeout the code of a step has met, if that code has begun no step since. */
 const unhandledIn = new WeakMap<StepRun, Loop>();
 /** The loops whose calls enclose the calling code. */
-const enclosing = new ContextVariable<readonly Loop[]>();
+const enclosing = new AsyncLocalStorage<readonly Loop[]>();
 
 const inside = <T>(loop: Loop, call: () => T): T => enclosing.run([...(enclosing.getStore() ?? []), loop], call);
 

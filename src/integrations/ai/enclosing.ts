@@ -1,9 +1,9 @@
 // Finds the tool call in which the calling code runs, so that the chunks of a sub-agent can name it.
 
-import { ContextVariable } from '../../base/async/context-variable.js';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Context } from '../../core/adapter/index.js';
 
-const current = new ContextVariable<{ readonly context: Context; readonly call: string | undefined }>();
+const current = new AsyncLocalStorage<{ readonly context: Context; readonly call: string | undefined }>();
 
 /** The id in the task's stream of the innermost tool call that the stream shows. */
 export function enclosingCall(context: Context): string | undefined {

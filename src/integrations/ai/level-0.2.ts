@@ -1,6 +1,5 @@
 // Reads the conversations that level 0.2 has recorded without a key.
 
-import { groupBy } from '../../base/group-by.js';
 import { ANSWER_KEY } from './answer-key.js';
 import type { PastConversation } from './past.js';
 import type { Identity } from './records.js';
@@ -9,7 +8,7 @@ import type { Series } from './series.js';
 /** The names of the conversations that have called tools, and began with the same request as another. */
 export function twinsAmong(conversations: readonly PastConversation[]): Set<string> {
   const unkeyed = conversations.filter(({ digests }) => digests !== undefined && digests.keyed === undefined);
-  const byRequest = groupBy(unkeyed, ({ digests }) => digests!.request ?? digests!.all);
+  const byRequest = Map.groupBy(unkeyed, ({ digests }) => digests!.request ?? digests!.all);
   const twins = [...byRequest.values()].filter((same) => same.length > 1 && same.some(({ callsTools }) => callsTools));
   return new Set(twins.flat().map(({ name }) => name));
 }

@@ -1,10 +1,10 @@
 // Finds the call of ai.stream() to which the calling code belongs.
 
-import { ContextVariable } from '../../base/async/context-variable.js';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Steps } from '../../core/adapter/index.js';
 import { Pipe } from './pipe.js';
 
-const enclosing = new ContextVariable<{ readonly owner: Pipes; readonly pipe: Pipe } | undefined>();
+const enclosing = new AsyncLocalStorage<{ readonly owner: Pipes; readonly pipe: Pipe } | undefined>();
 
 /** Runs the code of a tool. The application's stream does not have the output of its sub-agents. */
 export const outsidePipes = <T>(code: () => T): T => enclosing.run(undefined, code);

@@ -92,8 +92,7 @@ export interface Answer {
 }
 
 export type Validation =
-  | { readonly success: true; readonly value: unknown }
-  | { readonly success: false; readonly error: Error };
+  { readonly success: true; readonly value: unknown } | { readonly success: false; readonly error: Error };
 
 /** What the SDK's jsonSchema() returns. */
 export const sdkSchema = (jsonSchema: unknown, validate?: (value: unknown) => Promise<Validation>): object => ({

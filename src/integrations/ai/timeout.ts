@@ -46,7 +46,7 @@ export function withTimeout(model: Model, clock: Clock, timeoutMs: number | unde
       async function* parts(stream: AsyncIterable<Part>): AsyncGenerator<Part> {
         const source = stream[Symbol.asyncIterator]();
         try {
-          for (let ms = firstMs; ; ) {
+          for (let ms = firstMs; ;) {
             const { done, value } = await watchdog.within(source.next(), timeoutMs ?? ms);
             if (done) return;
             // The provider's package adds this part without hearing from the provider.

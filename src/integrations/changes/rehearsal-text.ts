@@ -1,6 +1,5 @@
 // The report of a rehearsal as text, for the terminal and for the failure of a test.
 import { clip } from '../../base/clip.js';
-import { groupBy } from '../../base/group-by.js';
 import { redactPayload } from '../../base/telemetry/redact.js';
 import { count } from '../../base/wording.js';
 import type { Group, RehearsalReport, RehearsedCase } from './contract.js';
@@ -53,14 +52,14 @@ const refusedLines = (cases: readonly RehearsedCase[]): string[] => [
 
 /** One case for each of the most frequent reasons. Cases that first differ at the same action have the same reason. */
 function reasonLines(cases: readonly RehearsedCase[]): string[] {
-  const alike = groupBy(cases, ({ rehearsed: { actions, reason } }) => {
+  const alike = Map.groupBy(cases, ({ rehearsed: { actions, reason } }) => {
     const first = actions.find(({ difference }) => difference !== undefined);
     return first === undefined ? reason : `${first.difference} ${first.name}`;
   });
   const shown = [...alike.values()].sort((a, b) => b.length - a.length).slice(0, MAX_REASONS);
   return [
     ...shown.flatMap(([one, ...others]) =>
-      caseLines(one, others.length > 0 ? `and ${numberText(others.length)} like it` : ''),
+      caseLines(one!, others.length > 0 ? `and ${numberText(others.length)} like it` : ''),
     ),
     ...more(cases.length - shown.flat().length),
   ];

@@ -79,5 +79,4 @@ export interface ChatDelay {
 
 /** The data of the part `data-ending`, the last one of an answer that was stopped or has failed. */
 export type ChatEnding =
-  | { readonly state: 'stopped' }
-  | { readonly state: 'failed'; readonly code: string; readonly message: string };
+  { readonly state: 'stopped' } | { readonly state: 'failed'; readonly code: string; readonly message: string };

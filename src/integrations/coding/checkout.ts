@@ -194,7 +194,7 @@ export class Checkout {
     const declared = stdout.split('\0').map((entry) => entry.slice(entry.indexOf('\n') + 1));
     for (const path of await this.filledSubmodules())
       if (!declared.includes(path)) await this.#git(['update-index', '--force-remove', '--', path]);
-    for (let isFlat = false; !isFlat; ) {
+    for (let isFlat = false; !isFlat;) {
       isFlat = true;
       for (const path of (await this.#git(['ls-files', '-z', '--others', '--exclude-standard'])).split('\0')) {
         if (!path.endsWith('/') || !(await exists(join(this.repo, path, '.git')))) continue;

@@ -87,7 +87,7 @@ class Work {
   async run(): Promise<CodingResult> {
     let prompt = await this.#prepare();
     let answered: TurnSetup['answered'];
-    for (let counted = 0; counted < this.#options.maxTurns; ) {
+    for (let counted = 0; counted < this.#options.maxTurns;) {
       const turn = await this.#flow.step(`turn ${this.#turns.length + 1}`, () => this.#turn(prompt, answered));
       const { ending, commit } = turn;
       this.#turns.push({ ...turn, prompt });

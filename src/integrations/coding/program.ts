@@ -39,7 +39,7 @@ function withoutNoise(onNoise: (text: string) => void): Transform {
   let isInMessage = false;
   return new Transform({
     transform(chunk: Buffer, _, done) {
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         const found = chunk.indexOf(isInMessage ? '\n' : '{', at);
         const end = found < 0 ? chunk.length : found + Number(isInMessage);
         if (isInMessage) this.push(chunk.subarray(at, end));

@@ -4,9 +4,9 @@
 // around it. It numbers them in the order of their calls. Invariant: a node has one open question of its own, and the
 // tasks and subgraphs that ask others were begun together. No timer or I/O has then decided their order.
 
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { AsyncLocalStorageProviderSingleton as Configs } from '@langchain/core/singletons';
 import { GraphInterrupt } from '@langchain/langgraph';
-import { ContextVariable } from '../../base/async/context-variable.js';
 import { afterMicrotasks } from '../../base/async/event-loop.js';
 import { NotSupported } from '../../base/errors/errors.js';
 
@@ -53,7 +53,7 @@ interface Scope {
   subgraphAt?: Tick | undefined;
 }
 
-const scopes = new ContextVariable<Scope | undefined>();
+const scopes = new AsyncLocalStorage<Scope | undefined>();
 const nodes = new WeakMap<Scratchpad, NodeRun>();
 let isInstalled = false;
 let tick: Tick | undefined;

@@ -3,13 +3,14 @@
 // Callbacks alone cannot: a call with its own `callbacks` inherits none, and retries are reported to none. So this module
 // wraps the methods with which a call begins, and AsyncCaller, through which the packages of providers send requests.
 // Without a meter they behave as before.
+
+import { AsyncLocalStorage } from 'node:async_hooks';
 import type { BaseCallbackHandler } from '@langchain/core/callbacks/base';
 import * as managers from '@langchain/core/callbacks/manager';
 import * as chatModels from '@langchain/core/language_models/chat_models';
 import * as textModels from '@langchain/core/language_models/llms';
 import type { LLMResult } from '@langchain/core/outputs';
 import * as callers from '@langchain/core/utils/async_caller';
-import { ContextVariable } from '../../base/async/context-variable.js';
 import type { ReportedUsage } from '../ai/remote-contract.js';
 import { separatingCallIds } from './call-ids.js';
 
@@ -49,10 +50,10 @@ interface Start {
   refusal?: { readonly error: unknown };
 }
 
-const currentCall = new ContextVariable<Call | undefined>();
+const currentCall = new AsyncLocalStorage<Call | undefined>();
 
 /** Set while LangChain tells its callbacks that a call begins. */
-const starting = new ContextVariable<Start>();
+const starting = new AsyncLocalStorage<Start>();
 
 function newCall(caller?: Caller): Call {
   const around = currentCall.getStore();

@@ -196,7 +196,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
     thread: string,
     query: Omit<Parameters<GraphStore['list']>[1], 'after'>,
   ): AsyncGenerator<CheckpointName> {
-    for (let after: CheckpointName | undefined; ; ) {
+    for (let after: CheckpointName | undefined; ;) {
       const page = await this.#store.list(thread, { ...query, after });
       yield* page;
       if (page.length < query.limit) return;

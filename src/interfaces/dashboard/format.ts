@@ -13,7 +13,7 @@ const DAY = 24 * HOUR;
 
 /** 480 -> '480 ms', 61_000 -> '1 min 1 s'. A negative duration, which clock skew can cause, is shown as 0. */
 export function duration(ms: number): string {
-  return formatDuration(ms > 0 ? ms : 0);
+  return formatDuration(Math.max(ms || 0, 0));
 }
 
 /** A relative time, in a single unit. */

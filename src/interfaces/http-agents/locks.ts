@@ -129,7 +129,7 @@ export class HttpLocks {
     );
     const offAbort = onAbort(signal, () => wake());
     try {
-      for (let checkAt = clock.monotonic() + POLL_MS; ; ) {
+      for (let checkAt = clock.monotonic() + POLL_MS; ;) {
         // Created before the check, since the lock may be released right after it.
         const woken = new Promise<void>((resolve) => {
           wake = resolve;

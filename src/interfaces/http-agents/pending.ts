@@ -24,7 +24,7 @@ export interface PendingWait {
 export function awaitMessages(instance: Instance, agent: string, wait: PendingWait): Promise<MessageRecord[]> {
   const { threads } = instance.ports;
   const read = async (): Promise<MessageRecord[]> => {
-    for (let after: UnreadCursor | undefined; ; ) {
+    for (let after: UnreadCursor | undefined; ;) {
       const { messages, next } = await threads.unread(agent, PAGE_SIZE, after);
       const found = messages.filter(({ thread, number }) => !wait.except.has(toMessageId(thread, number)));
       if (found.length > 0 || next === undefined) return found.map(toMessage);
@@ -37,7 +37,7 @@ export function awaitMessages(instance: Instance, agent: string, wait: PendingWa
 export function awaitVotes(instance: Instance, agent: string, wait: PendingWait): Promise<Vote[]> {
   const { votes } = instance.ports;
   const read = async (): Promise<Vote[]> => {
-    for (let after: StoredVote | undefined; ; ) {
+    for (let after: StoredVote | undefined; ;) {
       const page = await votes.list({ waitingFor: agent, after, limit: PAGE_SIZE });
       const found = page.filter(({ id }) => !wait.except.has(id));
       if (found.length > 0 || page.length === 0) return found.map((vote) => toVote(vote));

@@ -1,6 +1,5 @@
 // Forecasts how many other tasks a cancellation would end through their failure rules.
 
-import { groupBy } from '../../base/group-by.js';
 import { joinTaskId, splitTaskId } from '../../base/names.js';
 import type { CoreInstance } from '../../core/instance.js';
 import type { Waitlisted } from '../../core/policies/backlog/waitlist/held.js';
@@ -41,7 +40,7 @@ export function countWaitlistedDependents({ entry, outlines }: Waitlisted): numb
 }
 
 function countReached(cancelled: readonly string[], edges: readonly Edge[]): number {
-  const edgesFrom = groupBy(edges, ([dependency]) => dependency);
+  const edgesFrom = Map.groupBy(edges, ([dependency]) => dependency);
   const ended = new Set(cancelled);
   // The loop also visits the ids that it adds.
   for (const id of ended) for (const [, dependent] of edgesFrom.get(id) ?? []) ended.add(dependent);

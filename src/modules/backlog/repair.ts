@@ -122,7 +122,7 @@ async function changeStored(job: Job, found: PagedTask[]): Promise<void> {
   const { instance, change, tally } = job;
   const ordered = (await change.order?.(found)) ?? found;
   tally.select(ordered);
-  for (let from = 0; from < ordered.length && tally.room > 0; ) {
+  for (let from = 0; from < ordered.length && tally.room > 0;) {
     const batch = withinBytes(ordered.slice(from, from + Math.min(BATCH, tally.room)));
     await instance.dispatcher.waitForCapacity();
     tally.add(batch, await changeBatch(job, batch));

@@ -21,7 +21,7 @@ export async function* outboxRowsOf(
   const table = `${tables.schema}.outbox`;
   const ownIds = new Set<unknown>();
   const isOwnTask = async (id: unknown): Promise<boolean> => ownIds.has(id) || ownsTask(id);
-  for (let after = '0'; ; ) {
+  for (let after = '0'; ;) {
     const page = await tables.query<{ seq: string; id: string }>(
       `SELECT seq, id, options, origin FROM ${table} WHERE seq > $1 ORDER BY seq LIMIT ${PAGE}`,
       [after],
@@ -57,7 +57,7 @@ export async function isRowOf(
 
 export async function* transactionsOfTenant(tables: Tables, tenant: string): AsyncGenerator<TenantRows> {
   const own = `FROM ${tables.schema}.transactions WHERE tenant = $1`;
-  for (let after = ''; ; ) {
+  for (let after = ''; ;) {
     const rows = await tables.query<{ key: string }>(
       `SELECT key, task, result, created_at ${own} AND key > $2 ORDER BY key LIMIT ${PAGE}`,
       [tenant, after],

@@ -2,7 +2,6 @@
 
 import type { IncomingMessage } from '../../base/bus/port.js';
 import { InvalidInput } from '../../base/errors/errors.js';
-import { groupBy } from '../../base/group-by.js';
 import { inBatches } from '../../base/in-batches.js';
 import { decompressed, withPlainBody } from '../../base/json/body.js';
 import type { Values } from '../../core/data/values/values.js';
@@ -177,7 +176,7 @@ export async function removeMessages(
   settled: readonly MessageKey[],
   signal?: AbortSignal,
 ): Promise<void> {
-  for (const [queue, letters] of groupBy(settled, (letter) => letter.queue)) {
+  for (const [queue, letters] of Map.groupBy(settled, (letter) => letter.queue)) {
     const wanted = new Set(letters.map((letter) => nameOf(letter)));
     const maxSeen = MIN_SEARCHED + SEARCHED_PER_MESSAGE * wanted.size;
     await scanQueue(deps, queue, { wanted, maxSeen, signal, maxWaitMs: CLEAR_MS });

@@ -4,7 +4,6 @@
 
 import { InvalidInput } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
-import { groupBy } from '../../base/group-by.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { deadLetterIdOf } from '../../core/queue/dead-letters/message.js';
 import { keyOf } from '../../core/queue/dead-letters/store.js';
@@ -247,7 +246,7 @@ export class Replay {
     const isChosen = new Set(chosen);
     const tasksOf = ({ id }: DeadLetter) => awaited.get(id)?.filter((letter) => isChosen.has(letter)) ?? [];
     const causes = chosen.filter((letter) => tasksOf(letter).length === 0);
-    for (const ofCause of groupBy(causes, ({ fingerprint }) => fingerprint).values()) {
+    for (const ofCause of Map.groupBy(causes, ({ fingerprint }) => fingerprint).values()) {
       // A refusal does not count, because it predicts nothing about the rest.
       const enough = replayed.length + canary;
       const isOpen = (): boolean => replayed.length < enough && !this.#aborted;

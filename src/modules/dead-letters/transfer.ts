@@ -198,7 +198,7 @@ async function* resultsInOrder<T>(
   });
   let line = 0;
   try {
-    for (let isExhausted = false; !isExhausted || inFlight.length > 0; ) {
+    for (let isExhausted = false; !isExhausted || inFlight.length > 0;) {
       while (!isExhausted && inFlight.length < MAX_CONCURRENT_IMPORTS) {
         line += 1;
         try {

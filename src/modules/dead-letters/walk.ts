@@ -186,7 +186,7 @@ class Pass {
     if (this.#subscription === undefined)
       this.#subscription = await bus.consume(this.#queue, { prefetch: count }, (delivery) => this.#arrive(delivery));
     else await this.#subscription.setPrefetch(this.#pushed + count);
-    for (let [had, since] = [0, clock.monotonic()]; this.#arrived.length < count; ) {
+    for (let [had, since] = [0, clock.monotonic()]; this.#arrived.length < count;) {
       await this.#waitForArrivals();
       if (this.#isBroken) return undefined;
       if (this.#arrived.length > had) [had, since] = [this.#arrived.length, clock.monotonic()];

@@ -69,16 +69,16 @@ it('rejects oversized plans and text that is no plan', () => {
   expect(checkResponse('Sure!', catalog)).toEqual({ problems: [expect.stringMatching(/not one complete JSON/)] });
 });
 
-it('returns a verdict for any JSON in a step', () => {
+it('returns a verdict for any JSON in a step', async () => {
   const odd = fc.oneof(fc.jsonValue(), fc.constantFrom('${', '${}', '${steps}', '${steps.constructor.x}', "${'$'}{"));
   const step = fc.record({ task: fc.constant('deploy'), input: odd, when: odd, each: odd }, { requiredKeys: ['task'] });
-  fc.assert(
+  await fc.assert(
     fc.property(step, (second) => void check({ test, second })),
     { numRuns: 100 },
   );
 });
 
-it('accepts a valid input whichever of its parts become templates', () => {
+it('accepts a valid input whichever of its parts become templates', async () => {
   const tree = z.object({
     name: z.string(),
     get children() {
@@ -113,7 +113,7 @@ it('accepts a valid input whichever of its parts become templates', () => {
     fc.nat(4).map((n) => n === 0),
     { minLength: 15 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(coins, (flips) => void expect(problems(templated(valid, flips.values()))).toEqual([])),
     { numRuns: 40 },
   );

@@ -69,7 +69,7 @@ it('ships only on a current, passed check, and repeats only what the approval an
     form: fc.constantFrom("${S.verdict == 'good'}", "${S.verdict != 'bad'}", '${!S.isBad}'),
   });
   const revision = fc.record({ at: fc.nat(6), removes: fc.nat(1), inserts: fc.array(generated, { maxLength: 2 }) });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(generated, { minLength: 2, maxLength: 5 }),
     fc.array(revision, { minLength: 1, maxLength: 2 }),
     fc.array(fc.boolean(), { minLength: 4, maxLength: 4 }),

@@ -32,7 +32,7 @@ it('writes debug lines only at that level', () => {
   expect(linesOf((log) => log.debug('detail'), 'debug')).toMatchObject([{ level: 'debug', msg: 'detail' }]);
 });
 
-it('writes exactly one line for any arguments', () => {
+it('writes exactly one line for any arguments', async () => {
   const revoked = Proxy.revocable({}, {});
   revoked.revoke();
   const throwing = Object.defineProperty({}, 'field', {
@@ -47,7 +47,7 @@ it('writes exactly one line for any arguments', () => {
     fc.nat(awkward.length - 1).map((at) => () => awkward[at]),
     fc.anything({ maxDepth: 1 }).map((value) => () => value),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(argument, { maxLength: 3 }), (makers) => {
       const args = makers.map((make) => make());
       expect(linesOf((log) => Reflect.apply(log.error, undefined, args))).toMatchObject([{ level: 'error' }]);

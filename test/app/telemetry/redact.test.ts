@@ -40,8 +40,8 @@ const name = fc
   .map(([words, spell]) => spell(words.split(' ')));
 const secret = fc.stringMatching(/^Z9[A-Za-z0-9/+]{6,20}$/);
 
-it('hides a named secret in text and in objects, and keeps the text around it', () => {
-  fc.assert(
+it('hides a named secret in text and in objects, and keeps the text around it', async () => {
+  await fc.assert(
     fc.property(name, secret, fc.constantFrom(...FORMS), (name, secret, form) => {
       const shown = redactText(`login failed with ${form(name, secret)} after 3 attempts`);
       expect(shown).not.toContain(secret);
@@ -136,9 +136,9 @@ it('shows only the size of binary data', () => {
   expect(redact({ body: Buffer.from('password=hunter2') })).toEqual({ body: '[16 bytes]' });
 });
 
-it('hides the secrets of the process by value, in any spelling', () => {
+it('hides the secrets of the process by value, in any spelling', async () => {
   const value = fc.stringMatching(/^Z9[A-Za-z0-9/+"\\%$&@ ]{6,20}z$/);
-  fc.assert(
+  await fc.assert(
     fc.property(value, fc.constantFrom('STRIPE_KEY', 'MUSTER_PASSWORD', 'GH_TOKEN', 'DB'), (value, name) => {
       const hide = redactorFor({ [name]: name === 'DB' ? `pg://ann:${encodeURIComponent(value)}@db/a` : value });
       for (const spelt of [value, encodeURIComponent(value), JSON.stringify(value).slice(1, -1)])

@@ -51,13 +51,13 @@ describe('ladderMs', () => {
     [LADDER_TOP_MS + 1, LADDER_TOP_MS + 1],
   ])('of %d is %d', (asked, waits) => expect(ladderMs(asked)).toBe(waits));
 
-  it('matches a brute-force search of all three-step paths', () => {
-    fc.assert(fc.property(waits, (ms) => expect(ladderMs(ms)).toBe(searched(ms))));
+  it('matches a brute-force search of all three-step paths', async () => {
+    await fc.assert(fc.property(waits, (ms) => expect(ladderMs(ms)).toBe(searched(ms))));
   });
 
-  it('never exceeds the requested delay, and is at most an eighth plus one unit shorter', () => {
+  it('never exceeds the requested delay, and is at most an eighth plus one unit shorter', async () => {
     const waited = fc.double({ min: LADDER_UNIT_MS, max: LADDER_TOP_MS, noNaN: true });
-    fc.assert(
+    await fc.assert(
       fc.property(waited, (ms) => {
         expect(ladderMs(ms)).toBeLessThanOrEqual(ms);
         expect(ladderMs(ms)).toBeGreaterThan(ms * 0.875 - LADDER_UNIT_MS);
@@ -65,8 +65,8 @@ describe('ladderMs', () => {
     );
   });
 
-  it('is idempotent and monotonic', () => {
-    fc.assert(
+  it('is idempotent and monotonic', async () => {
+    await fc.assert(
       fc.property(waits, waits, (a, b) => {
         expect(ladderMs(ladderMs(a))).toBe(ladderMs(a));
         if (a <= b) expect(ladderMs(a)).toBeLessThanOrEqual(ladderMs(b));
@@ -76,8 +76,8 @@ describe('ladderMs', () => {
 });
 
 describe('ladderAtLeastMs', () => {
-  it('is the shortest three-step path that is long enough', () => {
-    fc.assert(
+  it('is the shortest three-step path that is long enough', async () => {
+    await fc.assert(
       fc.property(waits, (ms) => {
         const enough = [...steps, 2 ** LADDER_LEVELS].find((units) => units * LADDER_UNIT_MS >= ms)!;
         expect(ladderAtLeastMs(ms)).toBe(enough * LADDER_UNIT_MS);
@@ -88,8 +88,8 @@ describe('ladderAtLeastMs', () => {
 });
 
 describe('ladderPath', () => {
-  it('adds up to the delay in at most three hops, starting at the highest level', () => {
-    fc.assert(
+  it('adds up to the delay in at most three hops, starting at the highest level', async () => {
+    await fc.assert(
       fc.property(waits, (ms) => {
         const { level, bits } = ladderPath(ms);
         const levels = bits.split('.').flatMap((bit, i) => (bit === '1' ? [LADDER_LEVELS - 1 - i] : []));

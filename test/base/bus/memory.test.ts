@@ -135,14 +135,14 @@ describe('the in-memory broker', () => {
     expect(await bus.inspect('graves')).toEqual({ messages: 1, consumers: 0 });
   });
 
-  it('matches topics like a reference matcher', () => {
+  it('matches topics like a reference matcher', async () => {
     const slow = ([first, ...rest]: string[], words: string[]): boolean => {
       if (first === undefined) return words.length === 0;
       if (first === '#') return words.some((_, i) => slow(rest, words.slice(i))) || slow(rest, []);
       return words.length > 0 && (first === '*' || first === words[0]) && slow(rest, words.slice(1));
     };
     const word = fc.constantFrom('a', 'b', '');
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.oneof(word, fc.constantFrom('*', '#')), { minLength: 1, maxLength: 6 }),
         fc.array(word, { minLength: 1, maxLength: 6 }),

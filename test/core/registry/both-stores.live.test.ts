@@ -102,7 +102,7 @@ describe('the agent store on Redis', () => {
     };
     let turn = 0;
     await fc.assert(
-      fc.asyncProperty(fc.array(command, { minLength: 5, maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(command, { minLength: 5, maxLength: 40 }), async (steps) => {
         const keys = keysFor(`${world.keys.prefix}-both-${turn++}`);
         const clocks = [new ManualClock(), new ManualClock()] as const;
         const live = new RedisAgentStore(world.redis, world.redis, keys, {

@@ -81,7 +81,7 @@ describeOnRedis('the agent store on a real Redis', () => {
 
   it('formats every timestamp as JavaScript does', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.integer({ min: 1, max: Date.UTC(2400, 1, 29) }), async (ms) => {
+      fc.property(fc.integer({ min: 1, max: Date.UTC(2400, 1, 29) }), async (ms) => {
         const store = new RedisAgentStore(world.redis, world.redis, world.keys, { now: () => ms });
         const { created_at } = await store.join(aCard('ann'), `ann-${ms}`, 'full', 15_000);
         expect(created_at).toBe(new Date(ms).toISOString());

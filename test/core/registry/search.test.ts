@@ -41,8 +41,8 @@ function dumbTwin(agents: readonly AgentRecord[], query: AgentQuery): string[] {
 }
 
 describe('search', () => {
-  it('finds exactly the agents that match all criteria', () => {
-    fc.assert(
+  it('finds exactly the agents that match all criteria', async () => {
+    await fc.assert(
       fc.property(aFleet, aQuery, (fleet, query) => {
         expect(idsOf(fleet, query).sort()).toEqual(dumbTwin(fleet, query));
       }),
@@ -50,9 +50,9 @@ describe('search', () => {
     );
   });
 
-  it('explains each score as a weighted sum of components from 0 to 1, best first', () => {
+  it('explains each score as a weighted sum of components from 0 to 1, best first', async () => {
     expect(Object.values(WEIGHTS).reduce<number>((sum, weight) => sum + weight, 0)).toBeCloseTo(1);
-    fc.assert(
+    await fc.assert(
       fc.property(aFleet, aQuery, (fleet, query) => {
         const matches = matchAgents(fleet, query);
         for (const match of matches) {
@@ -66,8 +66,8 @@ describe('search', () => {
     );
   });
 
-  it('returns the same result regardless of the order of the view', () => {
-    fc.assert(
+  it('returns the same result regardless of the order of the view', async () => {
+    await fc.assert(
       fc.property(aFleet, aQuery, (fleet, query) => {
         expect(idsOf([...fleet].reverse(), query)).toEqual(idsOf(fleet, query));
       }),

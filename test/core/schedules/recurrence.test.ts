@@ -62,7 +62,7 @@ describe('a cron expression', () => {
     expect(shown(momentsAfter(cron(expression), at(from), expected.length))).toEqual(expected);
   });
 
-  it('returns the same next occurrence from any earlier instant, including across transitions', () => {
+  it('returns the same next occurrence from any earlier instant, including across transitions', async () => {
     const zones = ['Europe/Berlin', 'America/New_York', 'Australia/Lord_Howe', 'Asia/Kathmandu', 'UTC'];
     const expressions = ['30 2 * * *', '*/30 * * * *', '15 1,2,3 * * *', '0 0 * * *', '45 1 * * 0'];
     const nights = ['2026-03-29T00:00:00Z', '2026-10-25T00:00:00Z', '2026-03-08T07:00:00Z', '2026-11-01T06:00:00Z'];
@@ -71,7 +71,7 @@ describe('a cron expression', () => {
       fc.integer({ min: -8, max: 8 }),
       fc.integer({ min: 0, max: 3599 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(...zones),
         fc.constantFrom(...expressions),
@@ -127,8 +127,8 @@ describe('an interval', () => {
     expect(momentsUpTo(rhythm, rhythm.anchorAt, 0, 5)).toEqual([]);
   });
 
-  it('has the same occurrences forwards and backwards', () => {
-    fc.assert(
+  it('has the same occurrences forwards and backwards', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1000, max: 1e9 }), fc.integer({ min: 0, max: 1e11 }), (everyMs, since) => {
         const rhythm = every(everyMs);
         const from = rhythm.anchorAt + since;

@@ -55,9 +55,9 @@ describe('a due schedule', () => {
     }
   });
 
-  it('accounts for every occurrence as fired, skipped or pending', () => {
+  it('accounts for every occurrence as fired, skipped or pending', async () => {
     const policies = fc.constantFrom('none', 'last', 'all');
-    fc.assert(
+    await fc.assert(
       fc.property(
         policies,
         fc.integer({ min: 1, max: 20 }),

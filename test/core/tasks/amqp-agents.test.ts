@@ -76,7 +76,7 @@ describe('an agent that asks', () => {
   });
 
   it('runs each wanted task once, and only when and where it may', async () => {
-    const check = fc.asyncProperty(plan, async ({ tasks, prefetch, pauseMs, lostResponse }) => {
+    const check = fc.property(plan, async ({ tasks, prefetch, pauseMs, lostResponse }) => {
       const { fleet, client, agents, runs, pass, publish, join, finish } = await open();
       await fleet.until(client.limits.set('one', { concurrency: 1 }));
       await fleet.until(client.tenants.create({ name: 'acme', concurrency: 1 }));

@@ -73,8 +73,8 @@ describe('nextClass', () => {
     expect(picks.indexOf(3)).toBe(80);
   });
 
-  it('never skips a waiting class more often than the bound allows', () => {
-    fc.assert(
+  it('never skips a waiting class more often than the bound allows', async () => {
+    await fc.assert(
       fc.property(arrivals, anyWeights, (sequence, weights) => {
         const picks = drain(sequence, weights);
         for (const c of CLASSES) {
@@ -85,8 +85,8 @@ describe('nextClass', () => {
     );
   });
 
-  it('picks a single P0 immediately', () => {
-    fc.assert(
+  it('picks a single P0 immediately', async () => {
+    await fc.assert(
       fc.property(arrivals, anyWeights, (sequence, weights) => {
         const picks = drain(sequence, weights);
         sequence.forEach((waiting, i) => {
@@ -97,8 +97,8 @@ describe('nextClass', () => {
     );
   });
 
-  it('matches a reference model that scans the whole history for every pick', () => {
-    fc.assert(
+  it('matches a reference model that scans the whole history for every pick', async () => {
+    await fc.assert(
       fc.property(arrivals, anyWeights, (sequence, weights) => {
         expect(drain(sequence, weights)).toEqual(twin(sequence, weights));
       }),

@@ -60,11 +60,11 @@ describe('validateRun', () => {
     expect(refusal(tasks)).toBeUndefined();
   });
 
-  it('finds a cycle exactly when a topological sort leaves tasks over', () => {
+  it('finds a cycle exactly when a topological sort leaves tasks over', async () => {
     const runs = fc
       .integer({ min: 1, max: 9 })
       .chain((n) => fc.array(fc.uniqueArray(fc.nat(n - 1), { maxLength: 3 }), { minLength: n, maxLength: n }));
-    fc.assert(
+    await fc.assert(
       fc.property(runs, (edges) => {
         const tasks = edges.map((after, i) => task(`t${i}`, ...after.map((d) => `t${d}`)));
         const error = refusal(tasks);

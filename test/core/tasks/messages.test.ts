@@ -87,8 +87,8 @@ it.each<[string, (from: IncomingMessage) => unknown]>([
   ['a body', parseBody],
   ['a task', (from) => decodeTask(from, limits)],
   ['a report', readReport],
-])('parses %s or rejects it with a code, for any input', (_, read) => {
-  fc.assert(
+])('parses %s or rejects it with a code, for any input', async (_, read) => {
+  await fc.assert(
     fc.property(body, properties, (bytes, given) => void readOrRefused(() => read(message(bytes, given)))),
     RUNS,
   );
@@ -117,8 +117,8 @@ const task = fc.record(
   { requiredKeys: ['capability', 'parameters'] },
 );
 
-it('preserves every task field in every envelope and in the stored form', () => {
-  fc.assert(
+it('preserves every task field in every envelope and in the stored form', async () => {
+  await fc.assert(
     fc.property(task, name, fc.string({ minLength: 1 }), (given, id, source) => {
       const envelope = { specversion: '1.0', type: 't', id, source };
       const encoded = Buffer.from(JSON.stringify(given)).toString('base64');
@@ -143,14 +143,14 @@ it('preserves every task field in every envelope and in the stored form', () => 
   );
 });
 
-it('maps each event source and id to a unique task', () => {
+it('maps each event source and id to a unique task', async () => {
   const events = fc.uniqueArray(
     fc.tuple(fc.constantFrom('', '/a', '/b', 'urn:x'), fc.string({ minLength: 1, maxLength: 3 })),
     {
       selector: (pair) => JSON.stringify(pair),
     },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(events, (pairs) => {
       const ids = pairs.map(([source, id]) => {
         const envelope = { specversion: '1.0', type: 't', id, source, data: { capability: 'x' } };
@@ -163,7 +163,7 @@ it('maps each event source and id to a unique task', () => {
   );
 });
 
-it('preserves a message through AMQP encoding', () => {
+it('preserves a message through AMQP encoding', async () => {
   const short = fc.string({ maxLength: 60, unit: 'grapheme' });
   const scalar = fc.oneof(
     fc.string({ unit: 'grapheme' }),
@@ -186,7 +186,7 @@ it('preserves a message through AMQP encoding', () => {
     },
     { requiredKeys: ['contentType', 'headers'] },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(outgoing, (given) => {
       const sent = { exchange: 'e', routingKey: 'k', body: Buffer.from('{}'), ...given } as OutgoingMessage;
       const fields = amqp.publish('e', 'k', toOptions(sent, true, true));
@@ -207,7 +207,7 @@ it('preserves a message through AMQP encoding', () => {
   );
 });
 
-it('reads a task with only the common fields as it reads any other', () => {
+it('reads a task with only the common fields as it reads any other', async () => {
   const nested = (depth: number): unknown => (depth === 0 ? 1 : [nested(depth - 1)]);
   const odd = fc.constantFrom(null, 7, '', 'Not a name', 'a.b.c', 'p1', 'high', ['x'], {});
   const usually = (...values: unknown[]) => fc.oneof({ weight: 5, arbitrary: fc.constantFrom(...values) }, odd);
@@ -228,5 +228,5 @@ it('reads a task with only the common fields as it reads any other', () => {
   const property = fc.property(fc.record(fields, { requiredKeys: [] }), (body) => {
     expect(read(body)).toEqual(read({ ...body, status: 'pending' }));
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });

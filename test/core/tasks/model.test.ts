@@ -135,14 +135,14 @@ describe('after any command', () => {
       }
     };
     await fc.assert(
-      fc.asyncProperty(sequences, async ([seed, steps]) => void (await playRandom(seed, steps, look))),
+      fc.property(sequences, async ([seed, steps]) => void (await playRandom(seed, steps, look))),
       { numRuns: caseCount(100) },
     );
   });
 
   it('settling again changes nothing', async () => {
     await fc.assert(
-      fc.asyncProperty(sequences, async ([seed, steps]) => {
+      fc.property(sequences, async ([seed, steps]) => {
         const chance = new Chance(seed + 1);
         const { store, model, data } = await playRandom(seed, steps);
         const running = [...(await model()).tasks.values()].filter(({ state }) => state === 'running');
@@ -171,7 +171,7 @@ describe('at the end', () => {
 
   it('every task has ended within its attempts, and so has the run', async () => {
     await fc.assert(
-      fc.asyncProperty(seeds, async ([shape, size, order]) => {
+      fc.property(seeds, async ([shape, size, order]) => {
         const tasks = randomRun(new Chance(shape), size, RULES);
         const world = await workOff(tasks, new Set(), new Chance(order), 0.3);
         const model = await world.model();
@@ -190,7 +190,7 @@ describe('at the end', () => {
 
   it('the same tasks complete, regardless of settlement order', async () => {
     await fc.assert(
-      fc.asyncProperty(seeds, async ([shape, size, one, other]) => {
+      fc.property(seeds, async ([shape, size, one, other]) => {
         const chance = new Chance(shape);
         const tasks = randomRun(chance, size, RULES);
         const doomed = new Set(chance.some(tasks, 3).map(({ id }) => id));
@@ -205,7 +205,7 @@ describe('at the end', () => {
 
   it('final states are identical when a failure has only one possible consequence', async () => {
     await fc.assert(
-      fc.asyncProperty(seeds, async ([shape, size, one, other]) => {
+      fc.property(seeds, async ([shape, size, one, other]) => {
         const chance = new Chance(shape);
         // With mixed rules, or both dead and cancelled dependencies, notification order decides between dead and
         // cancelled.
@@ -221,7 +221,7 @@ describe('at the end', () => {
 
   it('a dependent runs exactly when a naive traversal of the run predicts it', async () => {
     await fc.assert(
-      fc.asyncProperty(seeds, async ([shape, size, order]) => {
+      fc.property(seeds, async ([shape, size, order]) => {
         const chance = new Chance(shape);
         const tasks = randomRun(chance, size, RULES);
         const doomed = new Set(chance.some(tasks, 3).map(({ id }) => id));

@@ -272,7 +272,7 @@ describeOnRedis('the task store on a real Redis', () => {
       // Past its deadline but not yet accepted, so nothing may end it.
       expect(await live.store.overdue(0, 10)).toEqual([]);
       stage.world.pass(600_000);
-      for (let deleted = 1; deleted > 0; ) deleted = await live.store.expire(500);
+      for (let deleted = 1; deleted > 0;) deleted = await live.store.expire(500);
       expect(await live.storedKeys()).toEqual(before);
       expect(await stage.submitRun(['a'])).toMatchObject(accepted);
     });
@@ -384,7 +384,7 @@ describeOnRedis('the task store on a real Redis', () => {
       const stores = [stage.store, await measured()];
       await Promise.all(
         stores.map(async (store) => {
-          for (let more = true; more; ) {
+          for (let more = true; more;) {
             const answer = await store.release(500);
             note(answer.ready);
             more = answer.more;
@@ -436,7 +436,7 @@ describeOnRedis('the task store on a real Redis', () => {
       stage.world.pass(RETENTION);
       expect(await stage.store.expire(500)).toBe(500);
       expect(await stage.statuses('r.t0', 'other')).toEqual(Array(2).fill('dead attempts_exhausted'));
-      for (let deleted = 500; deleted === 500; ) deleted = await stage.store.expire(500);
+      for (let deleted = 500; deleted === 500;) deleted = await stage.store.expire(500);
       expect(await stage.statuses('r.t0', 'other')).toEqual(['unknown', 'dead attempts_exhausted']);
       await stage.store.markDeadLettersPublished([{ id: 'other', death: 1 }]);
       stage.world.pass(60_000);

@@ -52,7 +52,7 @@ async function workOff(
 it('a run completes once all its dead letters are redriven, for any failures and redrive order', async () => {
   const seeds = fc.tuple(fc.integer(), fc.integer({ min: 1, max: 25 }), fc.integer());
   await fc.assert(
-    fc.asyncProperty(seeds, async ([shape, size, order]) => {
+    fc.property(seeds, async ([shape, size, order]) => {
       const chance = new Chance(shape);
       const tasks = randomRun(chance, size);
       const deaths = new Map(chance.some(tasks, 6).map(({ id }) => [id, 1 + chance.below(3)]));

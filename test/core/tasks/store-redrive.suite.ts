@@ -86,7 +86,7 @@ function testBurying(stage: () => Stage): void {
       await stage().submitRun(['a', 'b']);
       await stage().complete('r.a', 'r.b');
       world.pass(100_000_000);
-      for (let more = true; more; ) more = (await store.expire(100)) === 100;
+      for (let more = true; more;) more = (await store.expire(100)) === 100;
       expect(await store.findRun('r')).toBeUndefined();
       expect(await stage().statuses('refused-0', 'refused-1199', 'r.b')).toEqual([
         'dead attempts_exhausted',
@@ -107,7 +107,7 @@ function testBurying(stage: () => Stage): void {
       expect(await stage().statuses('r.t0')).toEqual(['completed']);
       await store.markDeadLettersPublished([{ id: 'r.t29', death: 1 }]);
       world.pass(60_000);
-      for (let more = true; more; ) more = (await store.expire(10)) === 10;
+      for (let more = true; more;) more = (await store.expire(10)) === 10;
       expect(await store.findRun('r')).toBeUndefined();
       expect(await world.stored()).toEqual([]);
     });

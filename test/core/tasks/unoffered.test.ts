@@ -23,9 +23,9 @@ it.each([
   expect(similarNames(name, OFFERED)).toEqual(meant);
 });
 
-it('finds every name with one typo', () => {
+it('finds every name with one typo', async () => {
   const name = fc.stringMatching(/^[a-z]{3,20}$/);
-  fc.assert(
+  await fc.assert(
     fc.property(name, fc.nat(), (right, at) => {
       const i = at % right.length;
       expect(similarNames(right.slice(0, i) + right.slice(i + 1), [right])).toEqual([right]);

@@ -76,7 +76,7 @@ it.each([
   const fetcher = await agent('bob', fetch, { concurrency: 200 }).start(client);
   const running = await agent('ann', offers, { concurrency: 8 }).start(client);
   try {
-    const graphs = fc.sample(nodeOf(3), { numRuns: 60 });
+    const graphs = await fc.sample(nodeOf(3), { numRuns: 60 });
     await Promise.all(graphs.map((node) => client.submit(nameOf(node), { node, isDirty: false })));
     const tasks = await eventually(
       async () => {

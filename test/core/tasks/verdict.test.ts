@@ -116,8 +116,8 @@ describe('verdictOf', () => {
     });
   });
 
-  it('ends a task that always fails after exactly maxAttempts attempts', () => {
-    fc.assert(
+  it('ends a task that always fails after exactly maxAttempts attempts', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 100 }),
         fc.double({ min: 0, max: 0.999, noNaN: true }),

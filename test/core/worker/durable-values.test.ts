@@ -23,8 +23,8 @@ const { value: anyValue } = fc.letrec((tie) => ({
   ),
 }));
 
-it('preserves any result, and returns a new copy each time', () => {
-  fc.assert(
+it('preserves any result, and returns a new copy each time', async () => {
+  await fc.assert(
     fc.property(anyValue, (value) => {
       const encoded = stored(encodeValue(value, 'The result'));
       const [first, second] = [decodeValue(encoded), decodeValue(encoded)];
@@ -78,8 +78,8 @@ describe('an error', () => {
   const elsewhere = (thrown: unknown, declared: (typeof Declined)[] = []) =>
     decodeValue(stored(encodeError(thrown, new ErrorClasses())), new ErrorClasses(declared)) as Declined;
 
-  it('keeps any field, and its cause', () => {
-    fc.assert(
+  it('keeps any field, and its cause', async () => {
+    await fc.assert(
       fc.property(anyValue, fc.date({ noInvalidDate: true }), (field, at) => {
         const error = Object.assign(new Expired('no', { cause: new TypeError('why') }), { field, at, name: 'Card' });
         const copy = elsewhere(error);

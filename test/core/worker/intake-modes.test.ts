@@ -14,7 +14,7 @@ it('holds no more than one prefetch of each queue, however often it switches', a
     shortRun: fc.constantFrom(6, 20, 1000),
     longMs: fc.constantFrom(700, 1100, 1600),
   });
-  const property = fc.asyncProperty(load, async ({ concurrency, reserveP0, priorities, shortMs, shortRun, longMs }) => {
+  const property = fc.property(load, async ({ concurrency, reserveP0, priorities, shortMs, shortRun, longMs }) => {
     const fleet = await new Fleet().open();
     const durationOf = (i: number): number => (Math.floor(i / concurrency + 1) % shortRun === 0 ? longMs : shortMs);
     for (const priority of priorities)
@@ -73,7 +73,7 @@ it('serves P3 within its starvation bound, however often it switches', async () 
     shortRun: fc.integer({ min: 6, max: 60 }),
     longMs: fc.constantFrom(1300, 1600, 2500),
   });
-  const property = fc.asyncProperty(load, async ({ concurrency, priority, shortMs, shortRun, longMs }) => {
+  const property = fc.property(load, async ({ concurrency, priority, shortMs, shortRun, longMs }) => {
     const fleet = await new Fleet().open();
     const durationOf = (i: number): number => (Math.floor(i / concurrency + 1) % shortRun === 0 ? longMs : shortMs);
     await fleet.submit(Array.from({ length: 260 }, (_, i) => ({ ms: durationOf(i), priority })));
@@ -98,7 +98,7 @@ describe("with fetchMode 'push' and tasks so long that RabbitMQ would close the 
       // Tasks shorter than ackAfterMs also keep the last of several messages waiting for longer.
       ms: fc.constantFrom(9000, 25_000, 60_000),
     });
-    const property = fc.asyncProperty(load, async ({ concurrency, priorities, ms }) => {
+    const property = fc.property(load, async ({ concurrency, priorities, ms }) => {
       const fleet = await new Fleet().open();
       const classes = [];
       for (const priority of priorities) classes.push(await fleet.submit(times(5 * concurrency, { ms, priority })));

@@ -20,7 +20,7 @@ it('starts one live task as the probe, and the others after it, whatever stale m
     priority: fc.nat(3),
     fetchMode: fc.constantFrom('pull', 'push'),
   });
-  const property = fc.asyncProperty(load, async ({ stale, cause, priority, fetchMode }) => {
+  const property = fc.property(load, async ({ stale, cause, priority, fetchMode }) => {
     const fleet = await new Fleet().open();
     await fleet.join('ann', { concurrency: 4, fetchMode });
     await trip(fleet);

@@ -61,7 +61,7 @@ it('polls the queues that it may not inspect, and does not repeat the refused re
 
 it('lets several agents finish a backlog in order, although each overestimates its depth', async () => {
   const slots = fc.array(fc.constantFrom(20, 40, 150), { minLength: 2, maxLength: 4 });
-  const property = fc.asyncProperty(slots, fc.integer({ min: 100, max: 700 }), async (capacities, count) => {
+  const property = fc.property(slots, fc.integer({ min: 100, max: 700 }), async (capacities, count) => {
     const fleet = await new Fleet().open();
     const ids = await fleet.submit(times(count, { ms: 1000 }));
     for (const [i, concurrency] of capacities.entries()) await fleet.join(`agent-${i}`, { concurrency });

@@ -70,7 +70,7 @@ describe('a queue that responds slowly', () => {
   });
 
   it('leaves no slot or message behind, whenever the agent is drained or the capability paused', async () => {
-    const property = fc.asyncProperty(fc.nat(6000), fc.boolean(), async (afterMs, drains) => {
+    const property = fc.property(fc.nat(6000), fc.boolean(), async (afterMs, drains) => {
       const fleet = await new Fleet().open();
       await fleet.submit([...times(10, { ms: 1000, priority: 0 }), ...times(10, { ms: 1000 })]);
       fleet.slow = 'intake.task.c0.p0';
@@ -122,7 +122,7 @@ it('holds at most one task of each slow queue of a class, and keeps starting oth
     priority: fc.constantFrom(2, 3),
     slowMs: fc.constantFrom(600, 900, 1400),
   });
-  const property = fc.asyncProperty(load, async ({ queues, concurrency, priority, slowMs }) => {
+  const property = fc.property(load, async ({ queues, concurrency, priority, slowMs }) => {
     const fleet = await new Fleet(queues + 1).open();
     for (let capability = 1; capability <= queues; capability++) {
       await fleet.submit(times(30, { ms: 1000, capability, priority }));

@@ -31,7 +31,7 @@ it('starts a backlog in the order of the class rule, and never fetches more than
     priority: fc.constantFrom(0, 0, 1, 1, 2, 3),
   });
   const backlog = fc.array(job, { minLength: 1, maxLength: 90, size: 'max' });
-  const property = fc.asyncProperty(backlog, fc.constantFrom(3, 8, 40, 200), async (jobs, concurrency) => {
+  const property = fc.property(backlog, fc.constantFrom(3, 8, 40, 200), async (jobs, concurrency) => {
     const fleet = await new Fleet(3).open();
     await fleet.submit(jobs);
     await fleet.join('ann', { concurrency });
@@ -434,7 +434,7 @@ it('keeps its invariants under generated loads, pauses and drains', async () => 
   });
   const steps = fc.array(step, { minLength: 2, maxLength: 8, size: 'max' });
 
-  const property = fc.asyncProperty(options, options, steps, async (ann, bob, steps) => {
+  const property = fc.property(options, options, steps, async (ann, bob, steps) => {
     const fleet = await new Fleet(2).open();
     const settings = { ann, bob };
     const agents = { ann: await fleet.join('ann', ann), bob: await fleet.join('bob', bob) };

@@ -101,7 +101,7 @@ describe('an agent with the SDK', () => {
   }
 
   it('serves classes in order, and started work first, for any backlog', async () => {
-    const property = fc.asyncProperty(backlogs, async (jobs) => {
+    const property = fc.property(backlogs, async (jobs) => {
       await world?.close();
       expectOneOrder(jobs, await run(jobs, 500), 1);
     });
@@ -293,7 +293,7 @@ describe('an agent with the SDK', () => {
 });
 
 it('an HTTP agent is served classes in order, and started work first, for any backlog', async () => {
-  const property = fc.asyncProperty(backlogs, async (jobs) => {
+  const property = fc.property(backlogs, async (jobs) => {
     const client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent', MUSTER_API_RATE: 100_000 } });
     const http = await serving(client);
     try {
@@ -301,7 +301,7 @@ it('an HTTP agent is served classes in order, and started work first, for any ba
       await ann.register(['a', 'b']);
       await submitAll(client, jobs);
       const starts: Start[] = [];
-      for (let left = jobs.length; left > 0; ) {
+      for (let left = jobs.length; left > 0;) {
         const task = await ann.one({ max: 1 });
         const job = task.parameters.job as number;
         starts.push({ job, attempt: task.attempt });

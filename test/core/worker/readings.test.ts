@@ -80,8 +80,8 @@ describe('a generated schema', () => {
     return { value, json: reading && JSON.stringify(reading) };
   };
 
-  it('gives its first result again, and needs no further record', () => {
-    fc.assert(
+  it('gives its first result again, and needs no further record', async () => {
+    await fc.assert(
       fc.property(part, fc.boolean(), (each, passesTime) => {
         isLate = false;
         const first = read(each);
@@ -99,8 +99,8 @@ describe('a generated schema', () => {
     expect(read(each, first.json)).toStrictEqual({ value: first.value, json: undefined });
   });
 
-  it('keeps the default of a field that it has gained', () => {
-    fc.assert(
+  it('keeps the default of a field that it has gained', async () => {
+    await fc.assert(
       fc.property(fc.array(part, { maxLength: 3 }), (parts) => {
         isLate = false;
         const first = read(object(parts));

@@ -120,7 +120,7 @@ describe('errorRecord', () => {
       expect(JSON.stringify(errorRecord(large)).length).toBeLessThan(30_000);
   });
 
-  it('returns JSON for any value, and never throws', () => {
+  it('returns JSON for any value, and never throws', async () => {
     const anything = fc.anything({
       withBigInt: true,
       withDate: true,
@@ -140,7 +140,7 @@ describe('errorRecord', () => {
       },
       { requiredKeys: [] },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           anything,

@@ -11,7 +11,7 @@ const round = fc.record({ server: fc.constantFrom('a', 'b'), fails: fc.integer({
 
 it.each([false, true])('a step has one key for each run of equal values, with renewKeys: %s', async (renewKeys) => {
   let programs = 0;
-  const property = fc.asyncProperty(fc.array(round, { minLength: 2, maxLength: 4 }), async (rounds) => {
+  const property = fc.property(fc.array(round, { minLength: 2, maxLength: 4 }), async (rounds) => {
     const name = `provision-${++programs}`;
     /** By step: its calls. `since`: the first round from which the server has been the same. */
     const calls: { key: string; since: number }[][] = [[], [], [], []];
@@ -96,7 +96,7 @@ it('a failed step has a new key exactly when an edit has changed the input', asy
   let programs = 0;
   /** Before each replay: the edits, if any. */
   const edits = fc.array(fc.array(fc.constantFrom(1, 2), { maxLength: 2 }), { minLength: 1, maxLength: 4 });
-  const property = fc.asyncProperty(edits, fc.boolean(), async (rounds, hasPolicy) => {
+  const property = fc.property(edits, fc.boolean(), async (rounds, hasPolicy) => {
     const name = `pay-${++programs}`;
     const calls: { key: string; version: number }[] = [];
     let [usd, version] = [1, 0];

@@ -45,7 +45,7 @@ it('logs each line once, across suspensions, parallel branches and retries of st
   await offer(workflow('logged', code), echo);
   const branches = fc.array(fc.array(fc.constantFrom(...KINDS), { maxLength: 4 }), { minLength: 1, maxLength: 3 });
   await fc.assert(
-    fc.asyncProperty(branches, async (branches) => {
+    fc.property(branches, async (branches) => {
       const id = await start('logged', { branches });
       expect(await outcome(id)).toMatchObject({ status: 'completed' });
       const expected = branches.flatMap((kinds, branch) =>

@@ -90,7 +90,7 @@ describe('generated programs', () => {
     'a %s sees what an uninterrupted execution sees',
     async (kind) => {
       let number = 0;
-      const property = fc.asyncProperty(fc.array(part, { minLength: 2, maxLength: 7 }), async (parts) => {
+      const property = fc.property(fc.array(part, { minLength: 2, maxLength: 7 }), async (parts) => {
         const plain = fs.mkdtempSync(join(root, 'plain-'));
         const expected = parts.map(({ edits }) => {
           for (const each of edits) apply(plain, each);

@@ -30,11 +30,11 @@ it.each<[string, Complexity, number[]]>([
   expect(walk(models, wanted, () => 'unavailable').map(({ index }) => index)).toEqual(order);
 });
 
-it('asks no model twice, none beyond the budget, and none weaker than one whose answer was invalid', () => {
+it('asks no model twice, none beyond the budget, and none weaker than one whose answer was invalid', async () => {
   const complexity = fc.constantFrom(...COMPLEXITIES);
   const list = fc.array(fc.record({ complexity, fit: fc.constantFrom('full', 'capped', 'none') }), { minLength: 1 });
   const outcomes = fc.array(fc.constantFrom('invalid', 'unavailable'), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(list, complexity, outcomes, (models, wanted, drawn) => {
       const misses = walk(models, wanted, (turn) => drawn[turn % drawn.length]!);
       const asked = misses.map(({ index }) => index);

@@ -84,7 +84,7 @@ it('concurrent calls never exceed the budget, whatever happens to them', async (
     calls: fc.array(fc.constantFrom(undefined, 300, 2000), { minLength: 2, maxLength: 8 }),
     tokens: fc.integer({ min: 100, max: 30_000 }),
   });
-  const property = fc.asyncProperty(plan, async ({ replies, calls, tokens }) => {
+  const property = fc.property(plan, async ({ replies, calls, tokens }) => {
     let [billed, broken] = [0, 0];
     fleet.server.reset(({ index, body }) => {
       const next = replies[index % replies.length]!;
@@ -179,7 +179,7 @@ it('records what was billed, and buys each answer once, wherever the runs of a s
     usage: fc.record({ input: fc.integer({ min: 1, max: 50 }), output: fc.nat(100) }),
   });
   const output = Output.object({ schema: z.object({ score: z.number() }) });
-  const property = fc.asyncProperty(plan, async ({ outages, padding, usage, ...rest }) => {
+  const property = fc.property(plan, async ({ outages, padding, usage, ...rest }) => {
     faults = [...rest.faults];
     const billed: string[] = [];
     fleet.server.reset(({ model }) => {
@@ -262,7 +262,7 @@ describe('prices', () => {
     expect(pricing({ input: 1000, cacheRead: 200, cacheWrite: 100, output: 10 })).toBe(0.00092);
   });
 
-  it('exist for any usage that a server reports', () => {
+  it('exist for any usage that a server reports', async () => {
     const any = fc.oneof(fc.nat(500), fc.constantFrom(undefined, -1, 0.5, Number.NaN, 1e300));
     const usage = fc.record({
       inputTokens: fc.record({ total: any, noCache: any, cacheRead: any, cacheWrite: any }),
@@ -273,7 +273,7 @@ describe('prices', () => {
       { provider: 'anthropic', modelId: 'claude-sonnet-4-5' },
       { provider: 'perplexity', modelId: 'sonar-deep-research' },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(usage, model, (usage, model) => {
         const cost = pricingOf(model, undefined, NOW)!(tokensOf({ prompt: [] }, { usage, content: [] }, model.modelId));
         expect(cost).toBeGreaterThan(0);

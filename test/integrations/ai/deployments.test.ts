@@ -150,7 +150,7 @@ it.each(['none', 'given', 'added'] as const)(
   async (keys) => {
     let runs = 0;
     const seen = { deferred: 0, continued: 0 };
-    const property = fc.asyncProperty(plan, async ({ host: drawnHost, program: drawn, edit, deployAt }) => {
+    const property = fc.property(plan, async ({ host: drawnHost, program: drawn, edit, deployAt }) => {
       // A handler that resumes after a conversation with tools needs keys.
       const host = keys === 'given' ? drawnHost : 'workflow';
       const program: Program = { ...drawn, hasKeys: keys === 'given', varies: keys === 'given' };

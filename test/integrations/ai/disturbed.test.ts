@@ -168,7 +168,7 @@ it('ends with the undisturbed result, and pays for nothing twice', async () => {
   };
   const handsOffToGraph: Plan = { ...handsOffWhileAsking, host: 'graph', handoff: 'accepted', kills: [3] };
   await fc.assert(
-    fc.asyncProperty(plans, async (plan) => {
+    fc.property(plans, async (plan) => {
       const world = await ManualWorld.open();
       await check(plan, world);
       await world.close();

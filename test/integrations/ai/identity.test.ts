@@ -142,7 +142,7 @@ it('holds an interrupted call after a rollback, if other code has taken its plac
 
 it("gives a changed request only the record that its key names, even under 'reuse'", async () => {
   const order = fc.shuffledSubarray(['ann', 'bob', 'cy'], { minLength: 1 });
-  const property = fc.asyncProperty(order, order, fc.boolean(), async (before, after, hasKeys) => {
+  const property = fc.property(order, order, fc.boolean(), async (before, after, hasKeys) => {
     const answers: string[] = [];
     paid = [];
     const release = (customers: string[], options: (customer: string) => Loop) =>

@@ -411,7 +411,7 @@ describe('a sub-agent', () => {
     expect(trafficOf(20_000)).toBeLessThan(12 * trafficOf(2000));
   });
 
-  it('shows the same after resets as to a reader that starts later', () => {
+  it('shows the same after resets as to a reader that starts later', async () => {
     const move = fc.record({ writer: fc.nat(3), fails: fc.nat(7).map((n) => n === 0) });
     const script = (run: string): unknown[] => [
       { type: 'reasoning-delta', id: '0', delta: run },
@@ -435,7 +435,7 @@ describe('a sub-agent', () => {
       const later = counted.flatMap((chunk) => late.add(chunk));
       expect(messageOf([...sent, ...live.close('dead')])).toEqual(messageOf([...later, ...late.close('dead')]));
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 });
 

@@ -124,7 +124,7 @@ function withOwnApprovalIds(chunks: readonly UiChunk[]): UiChunk[] {
 }
 
 it('builds the message that the SDK builds, also on top of an earlier one', async () => {
-  const property = fc.asyncProperty(stream, stream, async (first, second) => {
+  const property = fc.property(stream, stream, async (first, second) => {
     const start = messageOf(first, { parts: [], metadata: {} });
     const copy = plain(start);
     expect(copy).toEqual(await built(first));
@@ -135,14 +135,14 @@ it('builds the message that the SDK builds, also on top of an earlier one', asyn
 });
 
 it('turns a message into chunks from which the SDK builds it again', async () => {
-  const property = fc.asyncProperty(stream, async (chunks) => {
+  const property = fc.property(stream, async (chunks) => {
     const message = plain(messageOf(chunks, { parts: [], metadata: {} }));
     expect(await built(chunksOf(message))).toEqual(message);
   });
   await fc.assert(property, { numRuns: caseCount(150) });
 });
 
-it('hides the same in parts as in chunks', () => {
+it('hides the same in parts as in chunks', async () => {
   const property = fc.property(stream, fc.subarray([...HIDDEN]), (chunks, hide) => {
     const parts = hiddenParts(messageOf(chunks).parts, hide);
     expect(plain(parts)).toEqual(plain(messageOf(hiddenChunks(chunks, hide)).parts));
@@ -150,13 +150,13 @@ it('hides the same in parts as in chunks', () => {
     if (hide.includes('tool-results')) expect(JSON.stringify(parts)).not.toMatch(/secret|so far|cited/);
     if (hide.includes('sub-agents')) expect(JSON.stringify(parts)).not.toMatch(/data-agent/);
   });
-  fc.assert(property, { numRuns: caseCount(300) });
+  await fc.assert(property, { numRuns: caseCount(300) });
 });
 
 it('gives every open call a result that the SDK accepts', async () => {
   const isOpen = ({ toolCallId, state, preliminary }: UiPart) =>
     toolCallId !== undefined && (preliminary || !String(state).startsWith('output-'));
-  const property = fc.asyncProperty(stream.map(withOwnApprovalIds), async (chunks) => {
+  const property = fc.property(stream.map(withOwnApprovalIds), async (chunks) => {
     const { parts } = messageOf([{ type: 'start-step' }, { type: 'start-step' }, ...chunks]);
     const closed = closedParts(parts, 'Not run.');
     expect(closed.filter(isOpen)).toEqual([]);

@@ -276,5 +276,5 @@ it('every bundled model has a price for any counts, also for those that contradi
     const tokens = tokensOf({ prompt: [] }, { usage }, '');
     return pricings.every((pricing) => pricing(tokens) >= 0);
   });
-  fc.assert(property, { numRuns: 30 });
+  await fc.assert(property, { numRuns: 30 });
 });

@@ -52,7 +52,7 @@ it('gives every call its own result and repeats none, in any order of concurrent
     interruptions: fc.uniqueArray(fc.integer({ min: 1, max: 25 }), { maxLength: 4 }),
   });
   await fc.assert(
-    fc.asyncProperty(plan, async ({ host, loops, delays, interruptions }) => {
+    fc.property(plan, async ({ host, loops, delays, interruptions }) => {
       let [turn, begun] = [0, 0];
       const pause = async () => {
         const ms = delays[turn++ % delays.length]!;

@@ -78,7 +78,7 @@ it('a budget is exceeded by less than one call, and refuses no call that it cove
     share: fc.constantFrom(0.2, 0.5, 0.9, 1.5, 3),
     unit: fc.constantFrom('usd', 'tokens'),
   });
-  const property = fc.asyncProperty(plan, async ({ kind, sizes, density, share, unit }) => {
+  const property = fc.property(plan, async ({ kind, sizes, density, share, unit }) => {
     const calls = sizes.map((n): [UserContent, number] => {
       const [content, tokens] = PROMPTS[kind](n);
       return [content, Math.round(tokens * density)];

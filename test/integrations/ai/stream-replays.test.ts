@@ -198,7 +198,7 @@ async function check(plan: Plan, world: ManualWorld): Promise<void> {
 
 it('shows what the SDK alone would send, whatever interrupts the task', async () => {
   await fc.assert(
-    fc.asyncProperty(plans, async (plan) => {
+    fc.property(plans, async (plan) => {
       const world = await ManualWorld.open();
       await check(plan, world);
       await world.close();

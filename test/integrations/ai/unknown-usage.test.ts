@@ -197,7 +197,7 @@ async function run(way: string, endings: readonly string[], input: unknown = {})
 
 it.each(WAYS.map(({ name }) => name))('%s', async (way) => {
   const names = Object.keys(ENDINGS);
-  const property = fc.asyncProperty(fc.array(fc.constantFrom(...names), { minLength: 1 }), async (endings) => {
+  const property = fc.property(fc.array(fc.constantFrom(...names), { minLength: 1 }), async (endings) => {
     const { total, estimated } = await run(way, endings);
     expect(bill.calls).toBeGreaterThan(0);
     expect(total - estimated).toBe(bill.reported);
@@ -224,7 +224,7 @@ describe("LangChain's retries", () => {
 
   it('are charged one by one, and stop at the budget', async () => {
     const failures = fc.constantFrom('refused', 'reset before output', 'silent before output');
-    const property = fc.asyncProperty(fc.array(failures, { minLength: 1, maxLength: 9 }), async ([first, ...rest]) => {
+    const property = fc.property(fc.array(failures, { minLength: 1, maxLength: 9 }), async ([first, ...rest]) => {
       retries = rest;
       const { total, estimated } = await run('retried', [first!]);
       expect(total - estimated).toBe(bill.reported);
@@ -349,7 +349,7 @@ describe('on virtual time', () => {
     const oneOf = (names: string[]) => fc.constantFrom(...names);
     const caps = ['tenant', 'budget', 'none'];
     const steps = Object.keys(hops).flatMap((name) => [name, `${name} outer`]);
-    const property = fc.asyncProperty(
+    const property = fc.property(
       oneOf(caps),
       fc.array(oneOf(steps), { maxLength: 3 }),
       oneOf(Object.keys(places)),

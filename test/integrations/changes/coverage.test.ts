@@ -31,7 +31,7 @@ it('counts each item once, and finds those that a deployment strands, also in an
       yield Buffer.from(`${JSON.stringify(line)}\n`);
   }
   const exported = exportedRecords(() => [{ name: 'export', chunks: chunks() }]);
-  const property = fc.asyncProperty(fc.subarray(optional), async (offered) => {
+  const property = fc.property(fc.subarray(optional), async (offered) => {
     const dropped = optional.filter((each) => !offered.includes(each)).map(({ name }) => name);
     for (const report of [
       await check(kept!, ...offered),

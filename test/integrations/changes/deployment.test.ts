@@ -481,7 +481,7 @@ describe('the check', () => {
     const { ports, config } = world.client.instance;
     const unreadable = 'Its history has 0 of 1 entries.';
     await fc.assert(
-      fc.asyncProperty(fc.subarray(ids, { minLength: 1 }), async (damaged) => {
+      fc.property(fc.subarray(ids, { minLength: 1 }), async (damaged) => {
         async function* source(query: RecordQuery) {
           for await (const record of storedRecords(ports, { config })(query)) {
             const { format, id, type, phase } = record;

@@ -150,7 +150,7 @@ it.each(seeds(1).flatMap((seed) => [false, true].map((strict) => [seed, strict] 
     const { ports, taskCommands } = world.client.instance;
     for (const id of ids) taskCommands.release(await ports.tasks.wake(id));
     // The check assumes that the waits which the new code begins will end. It stops at an open one, even if reworded.
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       await world.advance(30_000);
       const ended = await Promise.all(ids.map((id) => answer(id, (name) => !open.has(`${id} ${name}`))));
       isBusy = ended.flat().length > 0;

@@ -105,7 +105,7 @@ it('runs each call once, in any order of tools', async () => {
   const round = fc.array(fc.constantFrom('seat', 'seat', 'pay'), { minLength: 1, maxLength: 3 });
   const plans = fc.array(round, { minLength: 1, maxLength: 3 });
   const browsers = fc.constantFrom('two tabs', 'released', 'not following');
-  const property = fc.asyncProperty(plans, browsers, async (rounds, browser) => {
+  const property = fc.property(plans, browsers, async (rounds, browser) => {
     const { client, effects, model, handler, tab } = await open();
     const pages = [
       tab({ follows: browser !== 'not following' }, browser === 'released' ? withoutTab(handler) : handler),

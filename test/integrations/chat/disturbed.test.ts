@@ -35,7 +35,7 @@ it('shows the stored conversation and repeats no tool, whatever users and operat
   };
   let count = 0;
   try {
-    const property = fc.asyncProperty(visits, (visit) => checkVisit(place, `c${++count}`, visit));
+    const property = fc.property(visits, (visit) => checkVisit(place, `c${++count}`, visit));
     await fc.assert(property, { numRuns: Number(process.env.MUSTER_TEST_RUNS ?? caseCount(15)), endOnFailure: true });
   } finally {
     await running.stop();

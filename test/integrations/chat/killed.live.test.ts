@@ -53,7 +53,7 @@ async function check(settings: Settings): Promise<void> {
     await replace('SIGKILL');
     let count = 0;
     const examples: [Visit][] = [[acts('long', 'kill', 'refund', 'deploy', 'approve', 'reload')]];
-    const property = fc.asyncProperty(visits, (visit) => checkVisit(shop, `c${++count}`, visit));
+    const property = fc.property(visits, (visit) => checkVisit(shop, `c${++count}`, visit));
     await fc.assert(property, {
       examples,
       numRuns: Number(process.env.MUSTER_TEST_RUNS ?? examples.length + caseCount(3)),

@@ -131,7 +131,7 @@ async function checkRequests(client: Client, id: string, requests: readonly Requ
 }
 
 it('remembers what happened, whatever ends a turn', async () => {
-  const property = fc.asyncProperty(fc.array(request, { minLength: 1, maxLength: 3 }), async (requests) => {
+  const property = fc.property(fc.array(request, { minLength: 1, maxLength: 3 }), async (requests) => {
     const client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent', MUSTER_DRAIN_MS: 1 } });
     await checkRequests(client, 'trip', requests).finally(() => client.close());
   });

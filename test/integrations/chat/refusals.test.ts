@@ -13,7 +13,7 @@ const MAX_CHARACTERS = 1000;
 
 it('shrinks the window of a conversation that is too long, and tells the user and the agent', async () => {
   const lengths = fc.array(fc.integer({ min: 150, max: 400 }), { minLength: 8, maxLength: 12 });
-  const property = fc.asyncProperty(lengths, async (sizes) => {
+  const property = fc.property(lengths, async (sizes) => {
     let sent: string[] = [];
     let wasTruncated = false;
     const model = scriptedModel(({ prompt }) => {
@@ -80,7 +80,7 @@ it('omits only what was refused, however often the user tries it', async () => {
     minLength: 2,
     maxLength: 3,
   });
-  const property = fc.asyncProperty(episodes, async (plan) => {
+  const property = fc.property(episodes, async (plan) => {
     const { desk, model } = filtered();
     await withChat([desk], async ({ world, page }) => {
       await world.until(page.say('booking'));

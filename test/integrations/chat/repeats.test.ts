@@ -52,7 +52,7 @@ function office() {
 
 it('runs the steps of a regenerated answer once', async () => {
   const kinds = fc.array(fc.constantFrom(...KINDS), { maxLength: 4 });
-  const property = fc.asyncProperty(kinds, kinds, async (before, after) => {
+  const property = fc.property(kinds, kinds, async (before, after) => {
     const { effects, clerk, work } = office();
     const model = caller();
     const desk = chat('desk', async (turn) => {

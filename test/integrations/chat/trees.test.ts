@@ -72,7 +72,7 @@ const links = fc.array(fc.constantFrom(...LINKS), { maxLength: 2 });
 
 it('does not repeat a tool that the next answer reaches on another path', async () => {
   const path = links.map((each) => [...each, 'book']);
-  const property = fc.asyncProperty(path, path, fc.boolean(), async (first, second, isStopped) => {
+  const property = fc.property(path, path, fc.boolean(), async (first, second, isStopped) => {
     expect(await effectsOf([first, second, first], isStopped)).toBe(1);
   });
   await fc.assert(property, {
@@ -85,7 +85,7 @@ it('does not repeat a tool that the next answer reaches on another path', async 
 });
 
 it('does not repeat the steps of a stopped sub-agent, even if the model insists', async () => {
-  const property = fc.asyncProperty(links, fc.constantFrom(...EFFECTS), async (outer, effect) => {
+  const property = fc.property(links, fc.constantFrom(...EFFECTS), async (outer, effect) => {
     const path = [...outer, effect === 'slow step' || outer.length === 0 ? ['agent'] : [], effect].flat();
     expect(await effectsOf([path, path, path], true, 2)).toBe(1);
   });

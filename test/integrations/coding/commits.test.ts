@@ -53,7 +53,7 @@ it('equals that of git, with ignored, staged and untracked files', async () => {
     minLength: 6,
     maxLength: 10,
   });
-  const property = fc.asyncProperty(steps, async (some) => {
+  const property = fc.property(steps, async (some) => {
     const repo = await aRepository({ 'a.txt': 'a\n', 'tracked.log': 'log\n' }, { '.gitignore': '*.log\n' });
     const change = await implement(
       repo,

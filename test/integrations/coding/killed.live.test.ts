@@ -77,7 +77,7 @@ it.each(
     ['on one machine', false],
   ]),
 )('gives the same commit if its agent is killed after each turn, %s', async (_, isMoved) => {
-  const property = fc.asyncProperty(turns, async (edits) => {
+  const property = fc.property(turns, async (edits) => {
     // Each kill comes after the previous turn was recorded, and after this one has changed files and spoken.
     const actions = edits.flatMap((some, i): Action[] => [
       ...some,

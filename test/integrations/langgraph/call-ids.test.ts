@@ -90,7 +90,7 @@ it('makes every payment once, and gives the model the result of each', async () 
   let chats = 0;
   const turns = fc.array(fc.array(fc.integer({ min: 1, max: 2 }), { minLength: 1, maxLength: 3 }), { maxLength: 2 });
   const examples = Object.keys(GRAPHS).map((shape): [string, number[][]] => [shape, [[1, 2, 2], [1]]]);
-  const property = fc.asyncProperty(fc.constantFrom(...Object.keys(GRAPHS)), turns, async (shape, sizes) => {
+  const property = fc.property(fc.constantFrom(...Object.keys(GRAPHS)), turns, async (shape, sizes) => {
     const name = `chat-${chats++}`;
     const model = new Cashier({});
     await stage.start(graphCapability(name, GRAPHS[shape]!(model), { ...FAST_RETRY, thread: () => name }));

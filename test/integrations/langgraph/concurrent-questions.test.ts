@@ -127,7 +127,7 @@ async function play(graphOf: (desk: Desk) => Graph, turns: readonly number[], pe
 }
 
 it.each(Object.entries(RACING))('no answer reaches another question in %s', async (where, graphOf) => {
-  const property = fc.asyncProperty(fc.array(fc.nat(3), { minLength: 8, maxLength: 8 }), async (turns) => {
+  const property = fc.property(fc.array(fc.nat(3), { minLength: 8, maxLength: 8 }), async (turns) => {
     const { paid, error } = await play(graphOf, turns);
     expect(paid).not.toContain('bob');
     if (error === undefined) expect(paid).toEqual(['ann']);
@@ -145,7 +145,7 @@ it.each(Object.entries(ORDERED))('each question has its answer in %s', async (_,
 
 it('each question has its answer, however long a subgraph outlasts the question beside it', async () => {
   const lags = fc.array(fc.oneof(fc.nat(3), fc.nat(40)), { minLength: 12, maxLength: 12 });
-  const property = fc.asyncProperty(lags, fc.constantFrom(...PEOPLE), async (turns, person) => {
+  const property = fc.property(lags, fc.constantFrom(...PEOPLE), async (turns, person) => {
     expect(await play(ORDERED['subgraphs that start together']!, turns, person)).toEqual({ paid: ['ann'] });
   });
   await fc.assert(property, { numRuns: caseCount(60), endOnFailure: true });

@@ -113,7 +113,7 @@ function expectedLines(fate: Fate, turn: number): string[] {
 it('gives the model each message once, and a result for each call', async () => {
   let chats = 0;
   const examples = Object.keys(GRAPHS).map((shape): [string, Fate[]] => [shape, FATES.toReversed()]);
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.constantFrom(...Object.keys(GRAPHS)),
     fc.array(fc.constantFrom(...FATES), { maxLength: 3 }),
     async (shape, given) => {

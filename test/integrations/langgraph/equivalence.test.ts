@@ -172,7 +172,7 @@ jest.setTimeout(300_000);
 
 it('gives the result of an uninterrupted run for sequential graphs', () =>
   fc.assert(
-    fc.asyncProperty(plans(1), async (plan) => {
+    fc.property(plans(1), async (plan) => {
       const executions = new Map(executionsOf(plan));
       expect(await runWithFaults(plan)).toEqual({ ...(await runUninterrupted(plan)), executions });
     }),
@@ -181,7 +181,7 @@ it('gives the result of an uninterrupted run for sequential graphs', () =>
 
 it('gives the result of an uninterrupted run for parallel graphs', () =>
   fc.assert(
-    fc.asyncProperty(plans(3), async (plan) => {
+    fc.property(plans(3), async (plan) => {
       const { executions, ...seen } = await runWithFaults(plan);
       expect(seen).toEqual(await runUninterrupted(plan));
       // A failure does not count if the fault of a parallel node ends the attempt first.

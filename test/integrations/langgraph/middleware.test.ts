@@ -215,7 +215,7 @@ it('equals LangChain for generated agents', async () => {
     approves: fc.boolean(),
     version: fc.constantFrom('v1', 'v2'),
   });
-  const property = fc.asyncProperty(programs.filter(isValid).filter(finishes), async (program) => {
+  const property = fc.property(programs.filter(isValid).filter(finishes), async (program) => {
     expect(await runOnMuster(program, program.approves ? approve : refuse)).toEqual(await runAlone(program));
   });
   await fc.assert(property, { numRuns: caseCount(60), endOnFailure: true });

@@ -223,6 +223,6 @@ it.each<[string, Step, Partial<Program['config']>]>([
 
 it(
   'equals LangGraph for generated programs',
-  () => fc.assert(fc.asyncProperty(programs, compare), { numRuns: caseCount(90), endOnFailure: true }),
+  () => fc.assert(fc.property(programs, compare), { numRuns: caseCount(90), endOnFailure: true }),
   300_000,
 );

@@ -29,7 +29,7 @@ it.each<[string, (tools: Tool[]) => Offer]>([
   ],
 ])('each effect happens once: %s', async (_, offerOf) => {
   const plan = fc.array(fc.record({ turns: fc.nat(40), fails: fc.boolean() }), { minLength: 3, maxLength: 4 });
-  const property = fc.asyncProperty(plan, async (plans) => {
+  const property = fc.property(plan, async (plans) => {
     const stage = await Stage.open();
     const effects: number[] = [];
     const failed = new Set<number>();

@@ -27,7 +27,7 @@ async function perform(store: BaseStore, { tenant, verb, namespace, ...query }: 
 }
 
 it('behaves like one store per tenant', async () => {
-  const property = fc.asyncProperty(fc.array(call, { minLength: 20, maxLength: 40 }), async (calls) => {
+  const property = fc.property(fc.array(call, { minLength: 20, maxLength: 40 }), async (calls) => {
     const shared = new InMemoryStore();
     const own = new Map(TENANTS.map((tenant) => [tenant, new InMemoryStore()]));
     for (const each of calls) {

@@ -25,7 +25,7 @@ const anyValue = fc.anything({
 });
 
 it('a retry sees the values that the failed node saw', async () => {
-  const values = fc.sample(anyValue, { numRuns: caseCount(300), seed: seedOr(1) });
+  const values = await fc.sample(anyValue, { numRuns: caseCount(300), seed: seedOr(1) });
   const State = Annotation.Root({ values: Annotation<unknown[]>(), message: Annotation<ToolMessage>() });
   const seen: unknown[] = [];
   const read = (state: typeof State.State) => {

@@ -356,7 +356,7 @@ describe('every operation', () => {
       expect((await call(id, { body: { select } })).body.changed).toBe(1);
 
     const ids: string[] = [];
-    for (let cursor: string | undefined; ; ) {
+    for (let cursor: string | undefined; ;) {
       const { body } = await call('listTasks', { query: { limit: 2, ...(cursor === undefined ? {} : { cursor }) } });
       ids.push(...body.items.map(({ id }: { id: string }) => id));
       cursor = body.next;
@@ -1663,7 +1663,7 @@ describe('every error', () => {
     const body = { target: 'nobody', action: 'mill', callback_url: hook.url };
     /** How many are accepted before one is rejected, and the reason. */
     const fill = async (headers: Record<string, string> = {}): Promise<[number, string]> => {
-      for (let taken = 0; ; ) {
+      for (let taken = 0; ;) {
         // Send one at a time once the next should be rejected.
         const some = await Promise.all(
           Array.from({ length: taken < 200 ? 50 : 1 }, () => document.call(url, 'askAgent', { body, headers })),

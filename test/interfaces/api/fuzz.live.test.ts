@@ -253,7 +253,7 @@ function held(): number {
 }
 
 it(`responds to ${REQUESTS} requests with seed ${SEED}`, async () => {
-  const requests = fc.sample(fuzzed, { numRuns: REQUESTS, seed: SEED, examples: valid });
+  const requests = await fc.sample(fuzzed, { numRuns: REQUESTS, seed: SEED, examples: valid });
   const statuses = new Map<number, number>();
   const wrong: unknown[] = [];
   let next = 0;
@@ -297,7 +297,7 @@ function read(text: string): { code?: unknown; status?: unknown } | undefined {
 
 it('responds to non-HTTP input, and closes the connection', async () => {
   const { port } = new URL(http.api.url);
-  const rubbish = fc.sample(
+  const rubbish = await fc.sample(
     fc.oneof(
       fc.uint8Array({ minLength: 1, maxLength: 300 }).map((bytes) => Buffer.from(bytes)),
       fc

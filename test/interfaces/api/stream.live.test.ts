@@ -89,7 +89,7 @@ describe('server-sent events', () => {
   it('give the exact text to a reader that is cut after each entry, through alternating API processes', async () => {
     const path = await withToken(await say(['wr', 'ong', null], ['é\n', '\ndata: x', '😀']));
     const entries: StreamEntry[] = [];
-    for (let last: string | undefined; ; ) {
+    for (let last: string | undefined; ;) {
       const event = await firstEvent((entries.length % 2 === 0 ? one : other).api.url + path, last);
       if (event === undefined) break;
       last = event.id;

@@ -22,10 +22,10 @@ const fleetOf = (capabilities: number, agents: number) => {
 };
 const needs = fleetOf(1, 1);
 
-it('says "No problems found" only if it has seen everything, and names the rest', () => {
+it('says "No problems found" only if it has seen everything, and names the rest', async () => {
   const areas = new Report().result().unchecked.map(({ check }) => check as Area);
   const some = fc.subarray(areas, { maxLength: 2 });
-  fc.assert(
+  await fc.assert(
     fc.property(some, some, (skipped, partial) => {
       const report = new Report();
       for (const area of areas.filter((one) => !skipped.includes(one)))

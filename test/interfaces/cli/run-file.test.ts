@@ -107,9 +107,9 @@ it('immediately rejects input that is too large, too deep, or expands through al
   );
 });
 
-it('round-trips any JSON value through YAML', () => {
+it('round-trips any JSON value through YAML', async () => {
   const value = fc.jsonValue({ maxDepth: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(value, fc.constantFrom(0, 2, -1), (given, flowLevel) => {
       const expected: unknown = JSON.parse(JSON.stringify(given));
       expect(readYaml(dump(expected, { flowLevel, noRefs: true }))).toEqual({ value: expected, notes: [] });

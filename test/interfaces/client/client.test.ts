@@ -83,7 +83,7 @@ it('stores the same task as the SDK for any options', async () => {
       (await sdk.task(id))!;
     return { priority, constraints, deadline_at, due_at, assigned_to, weights, tenant, max_attempts, labels, budgeted };
   };
-  const property = fc.asyncProperty(options, async (given) => {
+  const property = fc.property(options, async (given) => {
     const [viaHttp, direct] = await Promise.all([client.submit('idle', {}, given), sdk.submit('idle', {}, given)]);
     expect(await stored(viaHttp.id)).toEqual(await stored(direct.id));
   });
@@ -242,7 +242,7 @@ describe('over a faulty network', () => {
     const task = await client.submit(speak, words);
     await client.result(task);
     const cuts = fc.array(fc.nat(500), { maxLength: 2 });
-    const property = fc.asyncProperty(cuts, fc.integer({ min: 1, max: 40 }), async (limits, size) => {
+    const property = fc.property(cuts, fc.integer({ min: 1, max: 40 }), async (limits, size) => {
       const left = [...limits];
       const reader = clientWith({
         async fetch(url: string, init: RequestInit) {

@@ -23,9 +23,9 @@ describe('the time axis', () => {
     expect(at(1000)).toBeCloseTo(7 / 16);
   });
 
-  it('is monotonic, and ends at the right edge', () => {
+  it('is monotonic, and ends at the right edge', async () => {
     const stretch = fc.tuple(fc.nat(100_000), fc.nat(10_000)).map(([from, ms]) => ({ from, to: from + ms }));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(stretch, { maxLength: 30 }),
         fc.array(fc.nat(120_000), { maxLength: 20 }),
@@ -47,8 +47,8 @@ describe('the viewport', () => {
   const anyScale = fc.array(period, { maxLength: 8 }).map((busy) => scaleOf(busy, TOTAL));
   const position = fc.nat(100).map((n) => n / 100);
 
-  it('keeps the time under the pointer in place while zooming in', () => {
-    fc.assert(
+  it('keeps the time under the pointer in place while zooming in', async () => {
+    await fc.assert(
       fc.property(anyScale, position, (scale, around) => {
         const { x } = viewportOf(scale, zoomed(viewportOf(scale, undefined), 2, around));
         expect(x(scale.timeAt(around))).toBeCloseTo(around);
@@ -56,9 +56,9 @@ describe('the viewport', () => {
     );
   });
 
-  it('stays within the execution, with ticks that are apart, after any gestures', () => {
+  it('stays within the execution, with ticks that are apart, after any gestures', async () => {
     const gesture = fc.tuple(fc.constantFrom(0.5, 2, 50), position, fc.constantFrom(-3, 0, 0.25));
-    fc.assert(
+    await fc.assert(
       fc.property(anyScale, fc.array(gesture, { maxLength: 12 }), (scale, gestures) => {
         let viewport = viewportOf(scale, undefined);
         for (const [factor, around, by] of gestures) {

@@ -54,8 +54,8 @@ const anyTree = fc
   });
 
 describe('the rows of an execution', () => {
-  it('list every node once, with the cost of its subtree, when everything is open', () => {
-    fc.assert(
+  it('list every node once, with the cost of its subtree, when everything is open', async () => {
+    await fc.assert(
       fc.property(anyTree, (tree) => {
         const toggled = new Map(tree.items.flatMap(({ node: { id } }) => [id, `*${id}`]).map((id) => [id, true]));
         const items = rowsOf(tree, { toggled }).flatMap(({ entry }) => (isFold(entry) ? [] : entry));
@@ -69,8 +69,8 @@ describe('the rows of an execution', () => {
     );
   });
 
-  it('include the selection, whatever was closed before', () => {
-    fc.assert(
+  it('include the selection, whatever was closed before', async () => {
+    await fc.assert(
       fc.property(anyTree, fc.nat(), (tree, n) => {
         const selected = tree.items[n % tree.items.length]!;
         const toggled = revealing(new Map(tree.items.map((item) => [item.node.id, false])), selected);
@@ -79,8 +79,8 @@ describe('the rows of an execution', () => {
     );
   });
 
-  it('are the matches of a filter and their ancestors', () => {
-    fc.assert(
+  it('are the matches of a filter and their ancestors', async () => {
+    await fc.assert(
       fc.property(anyTree, (tree) => {
         const matches = tree.items.filter((item) => item.node.state === 'dead');
         const shown = rowsOf(tree, { ...closed, matches }).map(({ id }) => id);

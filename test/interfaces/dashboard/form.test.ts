@@ -118,9 +118,9 @@ describe('for generated schemas and edits', () => {
     return value === shown || JSON.stringify(JSON.parse(shown)) === JSON.stringify(value);
   }
 
-  it('the receiver gets what the form displays', () => {
+  it('the receiver gets what the form displays', async () => {
     let sent = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(schemas, fc.dictionary(name, text), (schema, typed) => {
         const { fields, value, problems } = filled(schema, typed);
         if (problems.size > 0) return;
@@ -136,9 +136,9 @@ describe('for generated schemas and edits', () => {
     expect(sent).toBeGreaterThan(200);
   });
 
-  it('a correction keeps every field that was not edited, and objects exactly when the server would', () => {
+  it('a correction keeps every field that was not edited, and objects exactly when the server would', async () => {
     const starts = fc.dictionary(name, fc.oneof(text, fc.jsonValue({ maxDepth: 1 }), fc.constantFrom(5, [1])));
-    fc.assert(
+    await fc.assert(
       fc.property(schemas, starts, (schema, given) => {
         const start = JSON.parse(JSON.stringify(given));
         const { value, problems, isComplete } = filled(schema, {}, start);

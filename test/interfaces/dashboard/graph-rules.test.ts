@@ -40,7 +40,7 @@ const anyRun = fc
     ),
   );
 
-it('puts each task into one box, and draws every dependency forwards between separate boxes', () => {
+it('puts each task into one box, and draws every dependency forwards between separate boxes', async () => {
   const property = fc.property(anyRun, (nodes) => {
     const found = graph(nodes, 't 0');
     const boxOf = new Map(found.boxes.flatMap(({ id, members }) => members.map(({ node }) => [node.id, id])));
@@ -52,7 +52,7 @@ it('puts each task into one box, and draws every dependency forwards between sep
     const { places } = layoutOf(found, { width: 1e6, height: 1e6 });
     for (const [from, to] of found.edges) expect(places.get(to)!.x).toBeGreaterThan(places.get(from)!.x + BOX.width);
   });
-  fc.assert(property, { numRuns: 30 });
+  await fc.assert(property, { numRuns: 30 });
 });
 
 it('folds parallel chains level by level, and keeps a failure apart', () => {

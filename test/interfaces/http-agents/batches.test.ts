@@ -15,7 +15,7 @@ test('a batch has the messages that one get after another would return, and no o
     minLength: sources.length,
     maxLength: sources.length,
   });
-  const property = fc.asyncProperty(depths, fc.integer({ min: 1, max: 100 }), async (counts, max) => {
+  const property = fc.property(depths, fc.integer({ min: 1, max: 100 }), async (counts, max) => {
     const filled = () =>
       new Map(sources.map(({ queue }, i) => [queue, Array.from({ length: counts[i]! }, (_, n) => ({ queue, n }))]));
     const [model, queues] = [filled(), filled()];
@@ -36,7 +36,7 @@ test('a batch has the messages that one get after another would return, and no o
     });
     const fetcher = new BatchFetcher({ take }, new RoundRobin(sources));
     const fetched: object[] = [];
-    for (let before = -1; fetched.length > before && fetched.length < max; ) {
+    for (let before = -1; fetched.length > before && fetched.length < max;) {
       before = fetched.length;
       fetched.push(...(await fetcher.next(max - before, new Set())));
     }

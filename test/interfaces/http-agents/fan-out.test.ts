@@ -91,7 +91,7 @@ it.each(fc.sample(plan, caseCount(6)))('ends arrive once and in order, plan %#',
 });
 
 it('an end arrives without waiting for a poll', async () => {
-  const ends = await world.until(run(fc.sample(wide, 1)[0]!));
+  const ends = await world.until(run((await fc.sample(wide, 1))[0]!));
   expect(ends.filter(({ at, receivedAt }) => receivedAt !== at)).toEqual([]);
 });
 

@@ -1,9 +1,6 @@
 // The official conformance suite against /mcp: the scenarios for servers that offer tools with text results.
 import { execFile } from 'node:child_process';
-import fs from 'node:fs';
-import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { pathToFileURL } from 'node:url';
 import { z } from 'zod';
 import type { RunningAgent } from '../../../src/app/agent/agent.js';
 import type { Client } from '../../../src/app/client/client.js';
@@ -11,7 +8,6 @@ import { agent, capability, connect } from '../../../src/index.js';
 import { type Caller, serving } from '../../support/http.js';
 
 const SUITE = require.resolve('@modelcontextprotocol/conformance/dist/index.js');
-const PRELOAD = 'globSync' in fs ? [] : ['--import', pathToFileURL(join(__dirname, 'node20.mjs')).href];
 const SCENARIOS = [
   'server-initialize',
   'ping',
@@ -52,7 +48,7 @@ describe('the conformance suite', () => {
   });
 
   it.each(SCENARIOS)('passes %s', async (scenario) => {
-    const args = [...PRELOAD, SUITE, 'server', '--url', `${http.api.url}/mcp`, '--scenario', scenario];
+    const args = [SUITE, 'server', '--url', `${http.api.url}/mcp`, '--scenario', scenario];
     const printed = await new Promise((resolve) =>
       execFile(process.execPath, args, (_, out, err) => resolve(out + err)),
     );

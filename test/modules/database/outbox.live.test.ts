@@ -59,7 +59,7 @@ describeWithPostgres('the outbox', () => {
       minLength: 12,
       maxLength: 12,
     });
-    const writers = fc.sample(transactions, { seed: seedOr(1), numRuns: 4 });
+    const writers = await fc.sample(transactions, { seed: seedOr(1), numRuns: 4 });
     const committed = await Promise.all(
       writers.map(async (writes, writer) => {
         const inputs: object[] = [];

@@ -40,7 +40,10 @@ describeWithPostgres('a transaction with a key', () => {
   };
 
   test('it writes once, and reports a failure only if it has not written', async () => {
-    const cases = fc.sample(fc.array(fc.constantFrom(...FAULTS), { maxLength: 5 }), { seed: seedOr(1), numRuns: 60 });
+    const cases = await fc.sample(fc.array(fc.constantFrom(...FAULTS), { maxLength: 5 }), {
+      seed: seedOr(1),
+      numRuns: 60,
+    });
     for (const [i, faults] of cases.entries()) {
       const key = `faults ${i}:`;
       const begin = faulty(faults);

@@ -194,7 +194,7 @@ describe('periodic checks', () => {
     service.start();
     const turns = async (ms: number): Promise<number> => {
       const before = made.state.looks;
-      for (const until = made.clock.now() + ms; made.clock.now() < until; ) {
+      for (const until = made.clock.now() + ms; made.clock.now() < until;) {
         made.clock.advance(100);
         await new Promise(setImmediate);
       }

@@ -45,7 +45,7 @@ async function attempt(setup: Setup, instance: string, { id, token, parameters }
   let turn = 0;
   async function approval(key: string, question: string): Promise<boolean> {
     const step = { kind: 'approval', name: `#approval 1:${key}`, key, question };
-    for (let mode = 'poll'; ; ) {
+    for (let mode = 'poll'; ;) {
       const { completions = [], idle } = await call('steps', { turn: ++turn, steps: [step], mode });
       const done = completions.find(({ name }: typeof step) => name === step.name);
       if (done?.error) throw done.error;

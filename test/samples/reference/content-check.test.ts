@@ -47,16 +47,10 @@ it('approves harmless markup, and no page with bad code anywhere in it', async (
     '<b @click="CODE">',
   ];
   const bad = fc.constantFrom('function f( {', 'eval(a)', 'let a = <b/>');
-  const holds = fc.asyncProperty(
-    harmless,
-    fc.constantFrom(...places),
-    bad,
-    harmless,
-    async (before, place, code, after) => {
-      expect(await check('a.html', before + after)).toEqual([]);
-      expect(await check('a.html', before + place.replace('CODE', code) + after)).not.toEqual([]);
-    },
-  );
+  const holds = fc.property(harmless, fc.constantFrom(...places), bad, harmless, async (before, place, code, after) => {
+    expect(await check('a.html', before + after)).toEqual([]);
+    expect(await check('a.html', before + place.replace('CODE', code) + after)).not.toEqual([]);
+  });
   await fc.assert(holds, { numRuns: 200, seed: 76 });
 });
 

@@ -25,7 +25,7 @@ const file = (name: string): fc.Arbitrary<Settings> =>
 const forStaging = (operator: Settings, repository: Settings) =>
   deploymentOf({ configuration: { operator, repository, environment: 'staging', project: 'shop', branch: 'main' } });
 
-it('never mixes the commands of two files or targets', () => {
+it('never mixes the commands of two files or targets', async () => {
   let accepted = 0;
   const holds = fc.property(file('operator'), file('repository'), (operator, repository) => {
     let deployment: ReturnType<typeof forStaging>;
@@ -42,7 +42,7 @@ it('never mixes the commands of two files or targets', () => {
     expect(values.join()).not.toContain('production');
     if (hasOwn) expect(values.join()).not.toContain('general');
   });
-  fc.assert(holds, { numRuns: 2000, seed: 76 });
+  await fc.assert(holds, { numRuns: 2000, seed: 76 });
   expect(accepted).toBeGreaterThan(200);
 });
 

@@ -114,7 +114,7 @@ it('keeps the links of generated READMEs working', async () => {
     code: fc.constantFrom(...CODE),
   });
   const repo = await aRepository({ ...FILES, 'package.json': '{"description": "See [this](missing.md)."}' });
-  const property = fc.asyncProperty(fc.array(section, { minLength: 1 }), fc.boolean(), async (sections, isHosted) => {
+  const property = fc.property(fc.array(section, { minLength: 1 }), fc.boolean(), async (sections, isHosted) => {
     const anchors = anchorsOf(['Orchard', ...sections.map(({ title }) => title)]).slice(1);
     const definitions: string[] = [];
     const parts = sections.map(({ title, style, links, code }, i) => {

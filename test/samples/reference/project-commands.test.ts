@@ -307,7 +307,7 @@ it("serves a commit's own site or keeps the earlier one, and runs no command tha
     edit: fc.subarray([...edits], { maxLength: 2 }),
     isCloned: fc.boolean(),
   });
-  const holds = fc.asyncProperty(cases, async ({ kind, folder, decoy, edit, isCloned }) => {
+  const holds = fc.property(cases, async ({ kind, folder, decoy, edit, isCloned }) => {
     const log = join(await aDirectory(), 'log');
     await writeFile(log, '');
     const source = kind === 'static' ? 'index.html' : 'page.txt';

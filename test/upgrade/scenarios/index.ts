@@ -43,14 +43,7 @@ import { workspaces } from './workspaces.js';
 
 /** The scenarios of one recording. */
 export type Suite =
-  | 'redis'
-  | 'postgres'
-  | 'python'
-  | 'archive'
-  | 'defaults-0.2'
-  | 'python-defaults-0.2'
-  | 'defaults-0.3'
-  | 'delivery';
+  'redis' | 'postgres' | 'python' | 'archive' | 'defaults-0.2' | 'python-defaults-0.2' | 'defaults-0.3' | 'delivery';
 
 export const usesPostgres = (suite: Suite): boolean => suite !== 'redis' && suite !== 'python';
 export const usesPython = (suite: Suite): boolean => suite.startsWith('python') || suite === 'defaults-0.3';

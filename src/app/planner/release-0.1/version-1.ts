@@ -21,7 +21,7 @@ function reuse(steps: PlanSteps, earlier: readonly Done[]): Reuse {
   const isKnown = (value: unknown): boolean => stepsReadBy(value).every((name) => ends.has(name));
   const done = new Set<string>();
   // `after` may name a later step, so one pass is not enough.
-  for (let before = -1; before < done.size; ) {
+  for (let before = -1; before < done.size;) {
     before = done.size;
     for (const [name, step] of Object.entries(steps)) {
       const inputs = isKnown([step.each, step.input]) ? inputsOf(step, scopeOf(ends)) : [];

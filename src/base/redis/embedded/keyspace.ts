@@ -46,7 +46,7 @@ export class Keyspace {
     this.#now = now;
     if (Math.abs(now - this.#sweptAt) < SWEEP_EVERY_MS) return;
     this.#sweptAt = now;
-    for (let alive = 0; alive < SWEEP_PATIENCE; ) {
+    for (let alive = 0; alive < SWEEP_PATIENCE;) {
       const { done, value: key } = this.#unswept.next();
       if (done) {
         this.#unswept = this.#expiries.keys();

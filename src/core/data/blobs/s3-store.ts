@@ -90,7 +90,7 @@ async function* partsOf(content: AsyncIterable<Uint8Array>): AsyncGenerator<{ bo
   let pieces: Uint8Array[] = [];
   let size = 0;
   for await (const chunk of content) {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       if (size === PART_BYTES) {
         yield { body: Buffer.concat(pieces), isLast: false };
         [pieces, size] = [[], 0];

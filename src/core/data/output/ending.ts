@@ -57,7 +57,7 @@ export async function checkEnd(tasks: TaskStore, { id, root }: Subject, pending:
   if (known !== undefined && !isFinal(known.status)) return pending;
   let members: readonly TreeTask[] = known === undefined ? [] : [known];
   // The read is not atomic: a task may submit another and end between two pages. A second read then finds more.
-  for (let before = -1; root !== undefined && members.length !== before; ) {
+  for (let before = -1; root !== undefined && members.length !== before;) {
     before = before === -1 ? 0 : members.length;
     members = (await membersOf(tasks, root)).filter((member) => isUnder(id, member.id, member.path));
     const open = members.filter(({ status }) => !isFinal(status));

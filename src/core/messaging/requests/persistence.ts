@@ -38,7 +38,7 @@ export async function persist(
   const left = (): number => timeoutMs - (clock.monotonic() - started);
   /** The outcome of the last attempt, which says more than the refusals after it. */
   let failed: Promise<ResponseEvent> | undefined;
-  for (let attempt = 1; ; ) {
+  for (let attempt = 1; ;) {
     const waits = wait === true || attempt > 1;
     const began = clock.monotonic();
     const holdMs = waits ? Math.min(MAX_HOLD_MS, left() / 2) : undefined;

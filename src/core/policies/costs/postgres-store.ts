@@ -183,7 +183,7 @@ export class PostgresChargeStore implements ChargeStore {
   }
 
   async *ofTenant(tenant: string): AsyncGenerator<readonly StoredCharge[]> {
-    for (let last = { day: '-infinity', root: '', id: '' }; ; ) {
+    for (let last = { day: '-infinity', root: '', id: '' }; ;) {
       const rows = await this.#tables.query<{ charge: StoredCharge }>(
         `SELECT jsonb_strip_nulls(to_jsonb(charges)) AS charge FROM ${this.#tables.schema}.charges
          WHERE tenant = $1 AND day >= $2 AND (day, root, id) > ($2, $3, $4) ORDER BY day, root, id LIMIT ${PAGE}`,

@@ -1,6 +1,6 @@
 // client.locks: distributed locks on named resources, such as an environment, a file or an account.
 
-import { ContextVariable } from '../../../base/async/context-variable.js';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { onAbort } from '../../../base/async/on-abort.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { lastOfFull, readList } from '../../../base/read-list.js';
@@ -43,7 +43,7 @@ const QUERY: NamesOf<LockQuery> = { type: true, agent: true, task: true, limit: 
 const UNBOUND: LockHolder = { priority: 2 };
 
 /** The tickets held by the enclosing acquire() calls. */
-const around = new ContextVariable<readonly string[]>();
+const around = new AsyncLocalStorage<readonly string[]>();
 
 /** Throws INVALID_INPUT for an invalid name or option. */
 export function checkAcquireOptions(lock: string, options: LockOptions = {}): Omit<AcquireOptions, 'within'> {

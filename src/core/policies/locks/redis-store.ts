@@ -152,7 +152,7 @@ export class RedisLockStore implements LockStore {
 
   /** Grants these locks to their next waiters. */
   async #admit(locks: readonly string[]): Promise<void> {
-    for (let more = locks; more.length > 0; ) more = (await this.#run('admit', more)) as string[];
+    for (let more = locks; more.length > 0;) more = (await this.#run('admit', more)) as string[];
   }
 
   async extend(...[instance, ticket, ms]: Parameters<LockStore['extend']>): ReturnType<LockStore['extend']> {
@@ -287,7 +287,7 @@ export class RedisLockStore implements LockStore {
 
   async sweep(): Promise<readonly FreedLock[]> {
     const freed: FreedLock[] = [];
-    for (let from = 0; ; ) {
+    for (let from = 0; ;) {
       const [next, ...reply] = (await this.#run('sweep', [from, GONE_MS])) as (string | number)[];
       if (next === RECOVERED) {
         await this.#endRecovery();

@@ -22,7 +22,7 @@ export async function rescueAll(
   { own = false, heartbeat }: { readonly own?: boolean; readonly heartbeat?: Heartbeat } = {},
 ): Promise<number> {
   let rescued = 0;
-  for (let more = true; more; ) {
+  for (let more = true; more;) {
     const answer = await tasks.rescue(instance, MAX_LOST, BATCH, !own, heartbeat);
     const reclaimed = [...answer.rescued, ...(answer.suspects ?? [])];
     rescued += reclaimed.length;

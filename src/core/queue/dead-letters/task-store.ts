@@ -52,8 +52,7 @@ export type RedriveAnswer =
   | { readonly outcome: 'unknown' };
 
 export type RetireAnswer =
-  | { readonly outcome: 'retired' | 'unknown' }
-  | { readonly outcome: 'not_dead'; readonly state: string };
+  { readonly outcome: 'retired' | 'unknown' } | { readonly outcome: 'not_dead'; readonly state: string };
 
 /** One death of a task, numbered from 1. Each death has a dead letter. */
 export interface TaskDeath {

@@ -74,7 +74,7 @@ export async function needQueues(
   capabilities: readonly string[],
   max?: number,
 ): Promise<boolean> {
-  for (let left = capabilities; left.length > 0; ) {
+  for (let left = capabilities; left.length > 0;) {
     // While Redis is unavailable, managers remove no queues.
     const refused = await agents.needQueues(left, max).catch(() => []);
     if (refused.some(({ why }) => why === 'too_many')) return false;

@@ -66,7 +66,7 @@ export function redisNewTasks({ redis, keys, execute }: TaskConnection, { releas
       // run, so it waits for all others: if Redis refused one (out of memory), its tasks would be missing.
       let answer = await send(0);
       const last = chunks.length - 1;
-      for (let from = 1; from <= last && answer[0] === 'accepted'; ) {
+      for (let from = 1; from <= last && answer[0] === 'accepted';) {
         const until = from === last ? chunks.length : Math.min(from + MAX_CONCURRENT_CHUNKS, last);
         const answers = await Promise.all(chunks.slice(from, until).map((_, n) => send(from + n)));
         answer = answers.find((each) => each[0] !== 'accepted') ?? answers[answers.length - 1]!;

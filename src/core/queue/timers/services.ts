@@ -61,7 +61,7 @@ class Timers {
    * that may be a CLI command, which exits before its metrics are scraped.
    */
   async announceRuns(signal: AbortSignal): Promise<void> {
-    for (let more = true; more && !signal.aborted; ) {
+    for (let more = true; more && !signal.aborted;) {
       const endings = await this.#deps.tasks.popFinishedRuns(BATCH);
       for (const { run, status, ms, type } of endings) {
         const of = type === '' ? {} : { workflow_type: type };
@@ -74,7 +74,7 @@ class Timers {
   /** Ends all overdue tasks, in batches. */
   async endOverdue(signal: AbortSignal): Promise<void> {
     const tried = new Set<string>();
-    for (let more = true; more && !signal.aborted; ) {
+    for (let more = true; more && !signal.aborted;) {
       const overdue = await this.#deps.tasks.overdue(TIMEOUT_GRACE_MS, BATCH);
       const some = overdue.filter(({ id }) => !tried.has(id));
       for (const { id } of some) tried.add(id);

@@ -26,8 +26,7 @@ export interface HandoffRequest {
 
 /** `number` is the 1-based index of the handoff in its task. full: the task has reached its handoff limit. */
 export type HandoffRecorded =
-  | { readonly outcome: 'noted'; readonly number: number }
-  | { readonly outcome: 'stale' | 'full' };
+  { readonly outcome: 'noted'; readonly number: number } | { readonly outcome: 'stale' | 'full' };
 
 export interface HandoffAnswer {
   readonly id: string;

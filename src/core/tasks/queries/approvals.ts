@@ -55,7 +55,7 @@ async function* tenantEntries(
     const entries: string[] = [];
     for await (const places of taskPages(redis, keys, { tenant }))
       entries.push(...(await entriesOf(places.map(({ id }) => id))).filter((entry) => entry > from));
-    for (entries.sort(); entries.length > 0; ) yield entries.splice(0, PAGE);
+    for (entries.sort(); entries.length > 0;) yield entries.splice(0, PAGE);
     return;
   }
   for await (const entries of allEntries(connection, from)) {

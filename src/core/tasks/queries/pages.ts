@@ -181,7 +181,7 @@ async function* indexPages(
 ): AsyncGenerator<readonly RunCursor[]> {
   // Each read starts at the time of the last run, not at an offset, which would shift as runs are added and deleted.
   let last: RunCursor | undefined;
-  for (let size = PAGE; ; ) {
+  for (let size = PAGE; ;) {
     const max = last?.at ?? from?.at ?? until ?? '+inf';
     const found = await redis.zrevrangebyscore(index, max, since ?? '-inf', 'WITHSCORES', 'LIMIT', 0, size);
     const places = found.flatMap((run, i) => (i % 2 === 0 ? [{ run, at: found[i + 1]! }] : []));

@@ -147,7 +147,7 @@ export function taskQueries(connection: TaskConnection) {
   /** The tenant of each run whose tasks share one. */
   async function tenantsOf(runs: readonly (readonly [run: string, known: number])[]): Promise<Map<string, string>> {
     const tenants = new Map<string, string>();
-    for (let left = runs; left.length > 0; ) {
+    for (let left = runs; left.length > 0;) {
       const reply = await runScript(redis, runTenants, [keys.prefix, '', 0, ...left.flat()]);
       left = left.flatMap(([run], i) => {
         const [tenant, known] = (reply as [string, number][])[i]!;

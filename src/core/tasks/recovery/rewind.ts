@@ -41,7 +41,7 @@ async function reconcileUntil(
   // This manager is stopping, so another one will reconcile.
   if (signal.aborted) return;
   let dispatched = 0;
-  for (let more = true; more && !signal.aborted; ) {
+  for (let more = true; more && !signal.aborted;) {
     const step = await tasks.reconcile(until, RECHECK_MS + FLUSHED_MS, STEP);
     dispatched += step.count;
     more = step.more;

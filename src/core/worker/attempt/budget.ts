@@ -1,6 +1,6 @@
 // The reports and reservations of an SDK attempt. BudgetPolicy decides which of them stop the handler.
 
-import { ContextVariable } from '../../../base/async/context-variable.js';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { untilStored } from '../../../base/async/retry-call.js';
 import { reportFailure } from '../../../base/async/service.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
@@ -57,7 +57,7 @@ interface Section {
   sawBudgetSpent: boolean;
 }
 
-const current = new ContextVariable<Section>();
+const current = new AsyncLocalStorage<Section>();
 
 /** The reservation of a model call, which makes its own charge. */
 export interface CallReservation extends Reservation {

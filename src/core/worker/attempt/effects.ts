@@ -1,7 +1,7 @@
 // Implements context.once(): runs a side effect once across the attempts of a task, and stores its result with the
 // task.
 
-import { ContextVariable } from '../../../base/async/context-variable.js';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { untilStored } from '../../../base/async/retry-call.js';
 import { InvalidInput, NotSupported } from '../../../base/errors/errors.js';
 import { exceeds } from '../../../base/json/encode.js';
@@ -39,7 +39,7 @@ export interface EffectsDeps {
 }
 
 /** The effects whose code is calling, as `<task id>/<key>`. */
-const enclosing = new ContextVariable<readonly string[]>();
+const enclosing = new AsyncLocalStorage<readonly string[]>();
 
 export class Effects {
   readonly #deps: EffectsDeps;

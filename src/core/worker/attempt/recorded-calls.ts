@@ -6,7 +6,7 @@
 // so that later attempts skip the write, even when the feature's store has forgotten it. For a call that fails,
 // see caught-failures.ts.
 
-import { ContextVariable } from '../../../base/async/context-variable.js';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { untilStored } from '../../../base/async/retry-call.js';
 import type { Call, CallSpec, Calls } from '../../../base/calls.js';
 import { NotSupported } from '../../../base/errors/errors.js';
@@ -77,7 +77,7 @@ interface Occurrence {
   readonly of: string | undefined;
 }
 
-const currentScope = new ContextVariable<Scope>();
+const currentScope = new AsyncLocalStorage<Scope>();
 
 /** The nodes of a graph, which are work that the engine cannot see. */
 export interface GraphNodes {

@@ -17,14 +17,7 @@ import type { Turn } from '../../tasks/rules/turns.js';
 import type { Attempt } from '../attempt/attempt.js';
 
 export type WorkState =
-  | 'waiting'
-  | 'claiming'
-  | 'prefetching'
-  | 'prefetched'
-  | 'verifying'
-  | 'granted'
-  | 'running'
-  | 'finished';
+  'waiting' | 'claiming' | 'prefetching' | 'prefetched' | 'verifying' | 'granted' | 'running' | 'finished';
 
 /**
  * A message to claim, a claimed task, both, or the turn of a pick list. A class, for the reason given in

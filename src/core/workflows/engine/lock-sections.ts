@@ -1,7 +1,7 @@
 // The sections that a workflow runs under locks. A section begins and ends with a step in the history, so a replay
 // takes no lock for a section that has ended. lock-tickets.ts holds the locks of the others.
 
-import { ContextVariable } from '../../../base/async/context-variable.js';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { afterMicrotasks } from '../../../base/async/event-loop.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import { checkAcquireOptions, type LockOptions } from '../../policies/locks/client.js';
@@ -28,7 +28,7 @@ interface Scope {
   readonly step?: string;
 }
 
-const scopes = new ContextVariable<Scope>();
+const scopes = new AsyncLocalStorage<Scope>();
 
 export class LockSections implements WorkflowLocks {
   readonly #engine: Engine;

@@ -22,7 +22,7 @@ export async function runWithRetries<T>(
 ): Promise<Ran<T>> {
   const { instance } = client;
   const { clock } = instance.ports;
-  for (let tries: Tries = { attempts: 0 }; ; ) {
+  for (let tries: Tries = { attempts: 0 }; ;) {
     const attempts = tries.attempts + 1;
     try {
       return { attempts, value: await throughOutages(instance, signal, act) };

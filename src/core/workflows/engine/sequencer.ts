@@ -162,7 +162,7 @@ export class Sequencer {
   /** `added`: how many waits had been added when the candidates were found. */
   async #recordInOrder(candidates: readonly Candidate[], added: number): Promise<void> {
     this.#readAhead = 1;
-    for (let from = 0; from < candidates.length && !this.#isStopped; ) {
+    for (let from = 0; from < candidates.length && !this.#isStopped;) {
       let to = from + 1;
       while (to < candidates.length && isInseparable(candidates[to - 1]!, candidates[to]!)) to += 1;
       const batch = candidates.slice(from, to);

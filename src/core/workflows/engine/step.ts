@@ -123,12 +123,7 @@ export interface LockStep<T> extends TimedStep<T> {
 }
 
 export type WaitStep<T = unknown> =
-  | LockStep<T>
-  | SleepStep<T>
-  | EventStep<T>
-  | ApprovalStep<T>
-  | TaskStep<T>
-  | VoteStep<T>;
+  LockStep<T> | SleepStep<T> | EventStep<T> | ApprovalStep<T> | TaskStep<T> | VoteStep<T>;
 export type Step<T = unknown> = CodeStep<T> | UpdateStep<T> | WaitStep<T>;
 
 /** The work that a workflow takes over from another one. Every replay must have the same. */

@@ -108,7 +108,7 @@ export class WorkflowBackup implements TaskBackup {
   async #updateBody(id: string): Promise<void> {
     const { tasks, workflows } = this.#instance.ports;
     // Concurrent submitters may write in any order, so each checks afterwards that its copy is still the latest.
-    for (let written: string | undefined; ; ) {
+    for (let written: string | undefined; ;) {
       const [body, saved] = await Promise.all([tasks.body(id), submissionOf(this.#instance, id)]);
       if (body === undefined || saved === undefined || body === saved.body || body === written) return;
       // The task has given up its request if the new input is another login's.
@@ -165,7 +165,7 @@ export class WorkflowBackup implements TaskBackup {
 
   /** Pages of ids, see SubmissionStore.unfinished. */
   async *unfinished(run?: string): AsyncIterable<readonly string[]> {
-    for (let after = ''; ; ) {
+    for (let after = ''; ;) {
       const ids = await this.#submissions.unfinished(after, PAGE, run && `${run}.`);
       if (ids.length > 0) yield ids;
       if (ids.length < PAGE) return;

@@ -29,7 +29,7 @@ const MAX_CHECK_MS = 600_000;
 export function workflowKeeper(instance: CoreInstance): Service {
   const { ports, emitter } = instance;
   const checkDue = async (signal: AbortSignal): Promise<void> => {
-    for (let checked = BATCH; checked === BATCH && !signal.aborted; ) {
+    for (let checked = BATCH; checked === BATCH && !signal.aborted;) {
       const due = await ports.workflows.due(BATCH);
       if (due.length === 0) return;
       const { tasksMs } = await ports.retention.policy();

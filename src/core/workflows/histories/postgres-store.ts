@@ -165,7 +165,7 @@ export class PostgresWorkflowStore implements WorkflowStore {
   }
 
   async *scan(): ReturnType<WorkflowStore['scan']> {
-    for (let after: string | undefined = ''; after !== undefined; ) {
+    for (let after: string | undefined = ''; after !== undefined;) {
       const rows: { id: string; workflow: string; look_at: string }[] = await this.#tables.query(
         `SELECT id, workflow, look_at FROM ${this.#tables.schema}.workflows WHERE id > $1 ORDER BY id LIMIT 200`,
         [after],

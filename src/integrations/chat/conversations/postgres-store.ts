@@ -198,7 +198,7 @@ export class PostgresConversationStore implements Omit<ConversationStore, 'onCha
   }
 
   async *withOpenTurns(): AsyncGenerator<readonly string[]> {
-    for (let after: string | undefined = ''; after !== undefined; ) {
+    for (let after: string | undefined = ''; after !== undefined;) {
       const rows: { id: string }[] = await this.#tables.query(
         `SELECT id FROM ${this.#conversations} WHERE open_turns > 0 AND id > $1 ORDER BY id LIMIT $2`,
         [after, ID_PAGE],

@@ -127,7 +127,7 @@ export class RedisConversationStore implements ConversationStore {
   }
 
   async *withOpenTurns(): AsyncGenerator<readonly string[]> {
-    for (let from = '-'; ; ) {
+    for (let from = '-'; ;) {
       const ids = await withStoreErrors(
         () => this.#redis.zrange(this.#keys.openConversations, from, '+', 'BYLEX', 'LIMIT', 0, ID_PAGE),
         'conversations',
@@ -143,7 +143,7 @@ export class RedisConversationStore implements ConversationStore {
     // With several filters, the others are applied here.
     const size = Math.max(query.limit + 1, lists.length > 2 ? MIN_FILTERED_PAGE : 0);
     const found: Conversation[] = [];
-    for (let previous = previousOf(query); found.length <= query.limit; ) {
+    for (let previous = previousOf(query); found.length <= query.limit;) {
       const after = previous === undefined ? '' : `${String(previous[0]).padStart(13, '0')} ${previous[1]}`;
       const page = ((await this.#run('list', '', lists[0]!, after, size)) as Reply[]).map(readConversation);
       found.push(...page.filter((one) => matches(one, query)));

@@ -100,7 +100,7 @@ async function planOf(
 }
 
 async function findQuestion({ deps, conversation }: Visit, id: string): Promise<Turn | undefined> {
-  for (let before: number | undefined; ; ) {
+  for (let before: number | undefined; ;) {
     const turns = await deps.conversations.turns(conversation.id, { before, limit: SEARCH_PAGE });
     const found = turns.findLast(({ question }) => question.id === id);
     if (found !== undefined || turns.length < SEARCH_PAGE) return found;

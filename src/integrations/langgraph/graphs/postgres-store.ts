@@ -225,7 +225,7 @@ export class PostgresGraphStore implements GraphStore {
   }
 
   async *startingWith(prefix: string): AsyncGenerator<readonly string[]> {
-    for (let after: string | undefined = prefix; after !== undefined; ) {
+    for (let after: string | undefined = prefix; after !== undefined;) {
       const rows: { thread: string }[] = await this.#tables.query(
         `SELECT thread FROM ${this.#tables.schema}.graph_threads WHERE thread > $1 ORDER BY thread LIMIT $2`,
         [after, REVIEW_PAGE],
@@ -246,7 +246,7 @@ export class PostgresGraphStore implements GraphStore {
   }
 
   async *review(onlyLists: boolean): AsyncGenerator<readonly string[]> {
-    for (let after: string | undefined = ''; after !== undefined; ) {
+    for (let after: string | undefined = ''; after !== undefined;) {
       const page = await this.#check('thread > $1 ORDER BY thread LIMIT $2', [after, REVIEW_PAGE], onlyLists);
       yield ofTasks(page);
       after = page.at(-1)?.thread;

@@ -89,7 +89,7 @@ export class RedisGraphStore implements GraphStore {
     const start = namespace === undefined ? 'c' : `c${namespace}${NUL}`;
     const end = namespace === undefined ? 'd' : before === undefined ? `c${namespace}\x01` : `${start}${before}`;
     const found: CheckpointName[] = [];
-    for (let last = after === undefined ? end : `c${after.namespace}${NUL}${after.id}`; found.length < limit; ) {
+    for (let last = after === undefined ? end : `c${after.namespace}${NUL}${after.id}`; found.length < limit;) {
       const page = await withStoreErrors(
         () => this.#redis.zrange(key, `(${last}`, `[${start}`, 'BYLEX', 'REV', 'LIMIT', 0, limit),
         'graphs',

@@ -24,7 +24,7 @@ export function graphSweeper(deps: SweeperDeps): Service {
   const { graphs, retention, clock } = deps.ports;
   const sweep = async (signal: AbortSignal): Promise<number> => {
     const { tasksMs } = await retention.policy();
-    for (let examined = SWEEP_BATCH_SIZE; examined === SWEEP_BATCH_SIZE && !signal.aborted; ) {
+    for (let examined = SWEEP_BATCH_SIZE; examined === SWEEP_BATCH_SIZE && !signal.aborted;) {
       const swept = await graphs.sweep(SWEEP_BATCH_SIZE);
       for (const thread of swept.ofTasks) await check(deps, thread, tasksMs);
       examined = swept.examined;

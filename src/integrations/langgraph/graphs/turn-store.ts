@@ -80,7 +80,7 @@ export class TurnStore implements CheckpointStore {
   async #catchUp(latest: StoredCheckpoint, shared: Omit<CheckpointName, 'id'>): Promise<void> {
     const { thread, namespace } = latest;
     const copies: StoredCheckpoint[] = [];
-    for (let next: StoredCheckpoint | undefined = latest; next !== undefined; ) {
+    for (let next: StoredCheckpoint | undefined = latest; next !== undefined;) {
       copies.unshift(next);
       if ((await this.#store.find(shared.thread, shared.namespace, next.id)) !== undefined) break;
       const older: readonly CheckpointName[] = await this.#store.list(thread, { namespace, before: next.id, limit: 1 });

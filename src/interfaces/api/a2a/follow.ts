@@ -26,7 +26,7 @@ async function* watch(
   try {
     if (wantsChunks) offs.push(await outputWakeups.listen(`chunks:${id}`, () => news.add(false)));
     await ports.tasks.watch(id, watcher);
-    for (let ms = FIRST_POLL_MS; ; ) {
+    for (let ms = FIRST_POLL_MS; ;) {
       await news.next(signal);
       if (!news.take()) {
         yield undefined;

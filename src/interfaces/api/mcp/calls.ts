@@ -91,7 +91,7 @@ export class ToolCalls {
     const progressToken = mcpReq._meta?.progressToken;
     const follow = async (signal: AbortSignal, token: string | number): Promise<void> => {
       // The protocol requires progress to increase, and a retry starts again at 0.
-      for (let reported = -1, isOver = false; !isOver && !signal.aborted; ) {
+      for (let reported = -1, isOver = false; !isOver && !signal.aborted;) {
         const { fraction = 0, note } = (await client.instance.ports.tasks.find(id))?.progress ?? {};
         if (fraction > reported && !signal.aborted) {
           const params = { progressToken: token, progress: fraction, total: 1, message: note ?? `Task ${id}` };

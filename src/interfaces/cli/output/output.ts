@@ -95,7 +95,7 @@ export function write(stream: 1 | 2 | 3, text: string): void {
   const clearsProgress = hasProgressLine && (stream === 2 || process.stdout.isTTY === true);
   if (clearsProgress) hasProgressLine = false;
   const bytes = Buffer.from(clearsProgress ? `\r\u001b[2K${text}` : text);
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     try {
       at += writeSync(stream, bytes, at);
     } catch (error) {

@@ -26,7 +26,7 @@ export async function shrink(plan: SimulationPlan, tampering: Tampering = {}, mo
     report = tried;
     return true;
   };
-  for (let before = -1; before !== size(smallest); ) {
+  for (let before = -1; before !== size(smallest);) {
     before = size(smallest);
     await fewer(smallest.faults ?? [], (faults) => fails({ ...smallest, faults }));
     await fewer(smallest.operations, (operations) => fails({ ...smallest, operations }));
@@ -43,7 +43,7 @@ function size({ faults = [], operations }: SimulationPlan): number {
 async function fewer<T>(items: readonly T[], fails: (items: readonly T[]) => Promise<boolean>): Promise<void> {
   let left = items;
   for (let chunk = Math.ceil(items.length / 2); chunk >= 1; chunk = chunk === 1 ? 0 : Math.ceil(chunk / 2)) {
-    for (let from = 0; from < left.length; ) {
+    for (let from = 0; from < left.length;) {
       const rest = [...left.slice(0, from), ...left.slice(from + chunk)];
       if (await fails(rest)) left = rest;
       else from += chunk;
@@ -55,7 +55,7 @@ async function fewer<T>(items: readonly T[], fails: (items: readonly T[]) => Pro
 async function smaller(plan: SimulationPlan, fails: (plan: SimulationPlan) => Promise<boolean>): Promise<void> {
   const operations = [...plan.operations];
   for (let i = 0; i < operations.length; i++) {
-    for (let again = true; again; ) {
+    for (let again = true; again;) {
       again = false;
       for (const less of operations[i]!.smaller?.() ?? []) {
         const candidate = operations.with(i, less);

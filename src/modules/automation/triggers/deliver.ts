@@ -225,7 +225,7 @@ async function findReceipts(
   given: Receipts,
   tenant: string | undefined,
 ): Promise<{ readonly receipts: Receipts; readonly task: string | undefined }> {
-  for (let receipts = generation === undefined ? given : within(given, generation); ; ) {
+  for (let receipts = generation === undefined ? given : within(given, generation); ;) {
     const task = await ports.triggers.receipt(spec.name, receipts.keys);
     if (task === undefined) return { receipts, task };
     const found = spec.send === undefined ? await ports.tasks.find(task) : undefined;

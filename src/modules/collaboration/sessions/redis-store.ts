@@ -250,7 +250,7 @@ export class RedisSessionStore implements SessionStore {
     const key = this.#keys.sessions;
     const found: StoredSummary[] = [];
     const upTo = before?.at ?? '+inf';
-    for (let offset = 0; found.length < limit; ) {
+    for (let offset = 0; found.length < limit;) {
       const page = await this.#read(() => this.#redis.zrevrangebyscore(key, upTo, '-inf', 'LIMIT', offset, limit));
       if (page.length === 0) break;
       offset += page.length;

@@ -22,7 +22,7 @@ export function announceEnded(
 export function threadArchiver({ ports, emitter, config }: ThreadHost): Service {
   const sweep = async (signal: AbortSignal): Promise<void> => {
     await ports.retention.policy();
-    for (let examined = SWEEP_BATCH_SIZE; examined === SWEEP_BATCH_SIZE && !signal.aborted; ) {
+    for (let examined = SWEEP_BATCH_SIZE; examined === SWEEP_BATCH_SIZE && !signal.aborted;) {
       const swept = await ports.threads.sweep(SWEEP_BATCH_SIZE);
       for (const thread of swept.archived) announceEnded(emitter, thread, 'archived');
       examined = swept.examined;

@@ -70,7 +70,7 @@ export class Inbox {
   #pollUnread(): Promise<void> {
     return this.#queue(async () => {
       const unread = new Set<string>();
-      for (let after: UnreadCursor | undefined; !this.#isOver; ) {
+      for (let after: UnreadCursor | undefined; !this.#isOver;) {
         const { messages, next } = await this.#instance.ports.threads.unread(this.#who, PAGE_SIZE, after);
         for (const message of messages) {
           await this.#handle(message);

@@ -131,7 +131,7 @@ export class RedisThreadStore implements ThreadStore {
             : all;
     const found: StoredThread[] = [];
     let from = after === undefined ? '+' : `(${chronologicalKey(after)}`;
-    for (let examined = 0; ; ) {
+    for (let examined = 0; ;) {
       const places = await this.#query(() => this.#redis.zrange(key, from, '-', 'BYLEX', 'REV', 'LIMIT', 0, limit));
       const threads = await this.#load(places.map((place) => place.slice(place.indexOf(' ') + 1)));
       for (const thread of threads) {

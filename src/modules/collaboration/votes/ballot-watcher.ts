@@ -42,7 +42,7 @@ export class BallotWatcher {
 
   async #poll(): Promise<void> {
     const open = new Set<string>();
-    for (let after: StoredVote | undefined; ; ) {
+    for (let after: StoredVote | undefined; ;) {
       const page = await this.#instance.ports.votes.list({ waitingFor: this.#voter, after, limit: PAGE_SIZE });
       for (const vote of page) {
         open.add(vote.id);

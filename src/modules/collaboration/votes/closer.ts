@@ -13,7 +13,7 @@ export function voteCloser(instance: VoteHost): Service {
   const { ports, emitter } = instance;
   const sweep = async (signal: AbortSignal): Promise<void> => {
     await ports.retention.policy();
-    for (let examined = SWEEP_BATCH_SIZE; examined === SWEEP_BATCH_SIZE && !signal.aborted; ) {
+    for (let examined = SWEEP_BATCH_SIZE; examined === SWEEP_BATCH_SIZE && !signal.aborted;) {
       const swept = await ports.votes.sweep(SWEEP_BATCH_SIZE);
       for (const vote of swept.expired) announceEnded(instance, vote);
       examined = swept.examined;

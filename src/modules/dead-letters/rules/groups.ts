@@ -1,6 +1,5 @@
 // Groups dead letters by fingerprint, and reports what changed since their capabilities last succeeded.
 
-import { groupBy } from '../../../base/group-by.js';
 import type { DeadLetterGroup, LetterChange } from '../../../core/queue/dead-letters/contract.js';
 import type { Facet } from '../../../core/queue/dead-letters/entries.js';
 import type { Tally } from '../../../core/queue/dead-letters/store.js';
@@ -33,7 +32,7 @@ type FactsOf = (capability: string, tenant: string | undefined) => CapabilityFac
 
 /** Returns the largest group first. */
 export function groupTallies(tallies: readonly Tally[], factsOf: FactsOf): LetterGroup[] {
-  return [...groupBy(tallies, ({ newest }) => newest.fingerprint).values()]
+  return [...Map.groupBy(tallies, ({ newest }) => newest.fingerprint).values()]
     .map((group) => describe(group, factsOf))
     .sort((a, b) => b.count - a.count || (a.fingerprint < b.fingerprint ? -1 : 1));
 }
@@ -51,7 +50,7 @@ const firstSeen = (tallies: readonly Tally[]): string =>
 
 function messagesOf(tallies: readonly Tally[]): LetterGroup['messages'] {
   const entries = tallies.flatMap(({ messages }) => [...messages]);
-  return [...groupBy(entries, ([message]) => message)]
+  return [...Map.groupBy(entries, ([message]) => message)]
     .map(([message, counts]) => ({ message, count: counts.reduce((sum, [, count]) => sum + count, 0) }))
     .sort((a, b) => b.count - a.count || (a.message < b.message ? 1 : -1))
     .slice(0, MAX_MESSAGES);
@@ -59,7 +58,7 @@ function messagesOf(tallies: readonly Tally[]): LetterGroup['messages'] {
 
 function describe(group: readonly Tally[], factsOf: FactsOf): LetterGroup {
   const { id, fingerprint, reason, error, died_at } = newestOf(group);
-  const byCapability = groupBy(group, ({ newest }) => newest.capability);
+  const byCapability = Map.groupBy(group, ({ newest }) => newest.capability);
   const capabilities = [...byCapability.keys()].sort();
   const subscriptions = valuesOf(group, 'subscription');
   const changes = capabilities.flatMap((capability) => {

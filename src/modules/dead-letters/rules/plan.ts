@@ -170,7 +170,7 @@ function lostContext({ letter, task, expiredResults = [] }: PlanInput): string |
 export function revivedWith(id: string, tasks: readonly Task[]): string[] {
   const byKey = new Map(tasks.map((task) => [task.key, task]));
   const back = new Set([id]);
-  for (let before = 0; before < back.size; ) {
+  for (let before = 0; before < back.size;) {
     before = back.size;
     for (const task of tasks) {
       if (back.has(task.id) || task.reason?.startsWith('dependency_') !== true) continue;

@@ -166,7 +166,7 @@ export class PostgresArchive implements Archive {
   }
 
   async *expire({ before, dryRun, drained }: Purge): AsyncGenerator<Reviewed> {
-    for (let page: ExpiredTree[] | undefined; page === undefined || page.length === PAGE; ) {
+    for (let page: ExpiredTree[] | undefined; page === undefined || page.length === PAGE;) {
       page = await this.tables.expired(before, page?.at(-1), PAGE);
       const reasons = await Promise.all(page.map((tree) => this.#whyKept(tree, drained)));
       // A tree that has returned to Redis is counted there.
@@ -237,7 +237,7 @@ export class PostgresArchive implements Archive {
   }
 
   async expireChunks(before: number): Promise<void> {
-    for (let deleted = PAGE; deleted === PAGE; ) {
+    for (let deleted = PAGE; deleted === PAGE;) {
       deleted = await this.tables.deleteChunks(before, PAGE);
       if (deleted > 0) await this.marks.remove([]);
     }

@@ -36,7 +36,7 @@ function archiver({ ports, config, emitter }: ArchiveHost, archive: Archive): Se
     if (hasFailed && (await ports.database!.probe()) !== undefined) return INTERVAL_MS;
     hasFailed = true;
     let more = true;
-    for (const until = clock.monotonic() + TURN_MS; more && clock.monotonic() < until && !signal.aborted; ) {
+    for (const until = clock.monotonic() + TURN_MS; more && clock.monotonic() < until && !signal.aborted;) {
       const { trees, tasks, skipped, ...rest } = await archive.moveDue(afterMs, keepsAnswers);
       if (trees > 0) emitter.emit('archive.stored', { trees, tasks });
       for (const tree of skipped) emitter.emit('archive.skipped', tree);

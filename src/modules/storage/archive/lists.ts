@@ -1,6 +1,5 @@
 // Lists runs and tasks of Redis and of the archive in one order, as if the archive were another partition.
 
-import { groupBy } from '../../../base/group-by.js';
 import { inBatches } from '../../../base/in-batches.js';
 import type { RunCursor, TaskCursor } from '../../../core/queue/task/lookup.js';
 import type { TaskStore } from '../../../core/stores.js';
@@ -120,7 +119,7 @@ export class ArchiveLists {
     const { marks } = this.#access;
     if (query === undefined || !(await marks.locate('')).isUsed) return { found: [] };
     // A list does not wait for a manager to do this, since it would be incomplete.
-    for (let isDue = query.isOfTenant; isDue; ) isDue = await this.#tables.addTenantTerms(rowsOfRecord);
+    for (let isDue = query.isOfTenant; isDue;) isDue = await this.#tables.addTenantTerms(rowsOfRecord);
     const { found, next } = await this.#tables.search(query, from, limit);
     const locations = await Promise.all(found.map(({ run }) => marks.locate(run)));
     return { found: found.filter((_, i) => locations[i]!.place !== 'redis'), next };
@@ -129,7 +128,7 @@ export class ArchiveLists {
 
 /** Merges two lists that have the newest run first, and keeps each run together. */
 function interleave(one: readonly Task[], other: readonly Task[]): Task[] {
-  const runs = groupBy([...one, ...other], ({ run }) => run);
+  const runs = Map.groupBy([...one, ...other], ({ run }) => run);
   const placeOf = ([first]: Task[]): string => `${first!.submitted_at} ${first!.run}`;
   return [...runs.values()].sort((a, b) => (placeOf(a) > placeOf(b) ? -1 : 1)).flat();
 }

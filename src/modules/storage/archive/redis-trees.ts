@@ -1,7 +1,6 @@
 // Reads whole trees from Redis, deletes them and writes them back. Each step is short, so a large tree takes several.
 
 import type { Redis } from 'ioredis';
-import { groupBy } from '../../../base/group-by.js';
 import { joinTaskId } from '../../../base/names.js';
 import { type Argument, runScript, type Script } from '../../../base/redis/script.js';
 import { OUTPUT } from '../../../core/data/output/keys.js';
@@ -165,7 +164,7 @@ export class RedisTrees {
   }
 
   async *#groups(layout: Layout, ids: readonly string[]): AsyncGenerator<Group, never> {
-    for (let from = 0; from < ids.length; ) {
+    for (let from = 0; from < ids.length;) {
       const groups = await this.#readGroups(layout, ids.slice(from, from + TASKS_PER_CALL));
       from += groups.length;
       while (groups.length > 0) yield groups.shift()!;
@@ -355,7 +354,7 @@ function addTask(
 /** The commands that write each task with its output. A root that is a run has only output. */
 function* taskWrites(layout: Layout, tasks: WholeTree['tasks'], output: WholeTree['output']): Generator<Command[]> {
   const taskOf = new Map(tasks.map((task) => [task.id, task]));
-  const outputOf = groupBy(output, ({ id }) => id);
+  const outputOf = Map.groupBy(output, ({ id }) => id);
   for (const id of new Set([...taskOf.keys(), ...outputOf.keys()])) {
     const task = taskOf.get(id);
     const parts: Record<string, unknown> = task ? { ...onHeap(task), fields: asStored(TASK, task.fields) } : {};

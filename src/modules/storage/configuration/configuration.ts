@@ -100,7 +100,7 @@ export class Configuration implements ConfigurationStore {
 
   /** An agent's role may not use the table, so its changes become durable with the managers' next scan. */
   async #isSavedByManager(kind: Kind, name: string): Promise<boolean> {
-    for (const until = systemClock.monotonic() + WAIT_MS; systemClock.monotonic() < until; ) {
+    for (const until = systemClock.monotonic() + WAIT_MS; systemClock.monotonic() < until;) {
       await sleep(systemClock, POLL_MS);
       const [item] = await this.#copy.read(kind, [name]);
       if (item!.changedAt === undefined) return true;

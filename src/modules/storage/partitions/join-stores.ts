@@ -105,7 +105,7 @@ async function* inOrder(
   while (open.length > 0) {
     const merged: DeadLetter[] = [];
     // Merge until one page is exhausted and must be refilled.
-    for (let isOver = false; !isOver; ) {
+    for (let isOver = false; !isOver;) {
       let first = open[0]!;
       for (const list of open) if (isBefore(list.page[list.at]!, first.page[first.at]!)) first = list;
       merged.push(first.page[first.at]!);

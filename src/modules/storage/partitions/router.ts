@@ -1,7 +1,6 @@
 // Routes store calls: a call about one run goes to that run's partition, and other calls go to all partitions.
 
 import { waitForAll } from '../../../base/async/wait-for-all.js';
-import { groupBy } from '../../../base/group-by.js';
 import { partitionOf } from '../../../base/partitions.js';
 
 export type Report = (error: unknown) => void;
@@ -36,7 +35,7 @@ export class PartitionRouter<Store> {
     idOf: (item: Item) => string,
     ask: (store: Store, items: readonly Item[]) => Promise<readonly Answer[]>,
   ): Promise<Answer[]> {
-    const parts = groupBy(items.keys(), (i) => this.of(idOf(items[i]!)));
+    const parts = Map.groupBy(items.keys(), (i) => this.of(idOf(items[i]!)));
     const answers: Answer[] = Array(items.length);
     await waitForAll(
       [...parts].map(async ([store, places]) => {

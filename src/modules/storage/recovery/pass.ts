@@ -45,7 +45,7 @@ export async function runPass(deps: PassDeps): Promise<void> {
 
 async function runStages(deps: PassDeps, save: (progress: PassProgress) => Promise<boolean>): Promise<void> {
   const { instance, store, partition, runsAll, signal } = deps;
-  for (let state = await store.check(); state.stage !== 'done' && (runsAll || pausesWork(state.stage)); ) {
+  for (let state = await store.check(); state.stage !== 'done' && (runsAll || pausesWork(state.stage));) {
     const { stage, loss } = state;
     let checked = state.cursor === '' ? 0 : state.checked;
     for await (const { count, cursor = '' } of RUN_STAGE[stage]({ ...deps, state })) {

@@ -3,7 +3,6 @@
 // An attempt is quiet while it has no timeout, waits for nothing, and reports no progress, chunk, effect or step.
 
 import { isStoreOutage } from '../../../base/errors/store-outage.js';
-import { groupBy } from '../../../base/group-by.js';
 import type { AgentRecord } from '../../../core/registry/contract.js';
 import type { CoreStores } from '../../../core/stores.js';
 import type { QuietAttempt, Running } from '../overview/store.js';
@@ -62,7 +61,7 @@ export class HungAttempts {
     const isHung = (attempt: Overdue): boolean =>
       nowMs - attempt.since >= LONG_QUIET_MS ||
       heldUp.some(({ wait, by }) => by.has(attempt) && (attempt.isUnusual || wait.priority === 0));
-    return [...groupBy(overdue.filter(isHung), ({ capability }) => capability)].map(([capability, attempts]) => ({
+    return [...Map.groupBy(overdue.filter(isHung), ({ capability }) => capability)].map(([capability, attempts]) => ({
       capability,
       attempts,
       heldUp: heldUp.filter(({ by }) => attempts.some((attempt) => by.has(attempt))).map(({ wait }) => wait),
@@ -75,7 +74,7 @@ export class HungAttempts {
       .filter(({ instance, capability }) => isUnbounded(holders.get(instance), capability))
       .sort((a, b) => a.since - b.since);
     const found: Overdue[][] = [];
-    for (const [capability, attempts] of groupBy(quiet, (attempt) => attempt.capability)) {
+    for (const [capability, attempts] of Map.groupBy(quiet, (attempt) => attempt.capability)) {
       const durations = await this.#durations(stores, capability, attempts[0]!.id, nowMs);
       const before = nowMs - Math.max(MIN_QUIET_MS, FACTOR * Math.max(...durations));
       const late = attempts.filter(({ since }) => since <= before);
@@ -122,7 +121,7 @@ function blockersOf(wait: Wait, overdue: readonly Overdue[], { counts }: Running
     return own.length === counts.get(wait.capability) ? own : [];
   }
   if (wait.queued === 0) return [];
-  const byHolder = groupBy(overdue, ({ instance }) => instance);
+  const byHolder = Map.groupBy(overdue, ({ instance }) => instance);
   const isOccupied = ({ instance, capacity, stuck_slots = 0, reserve_p0 = 0 }: AgentRecord): boolean =>
     (byHolder.get(instance)?.length ?? 0) + stuck_slots >= capacity - (wait.priority === 0 ? 0 : reserve_p0);
   const { accepting } = wait.cause;

@@ -4,7 +4,6 @@
 // of its agents are busy with attempts that are not hung. A command that changes tasks selects only those that its item
 // counts.
 
-import { groupBy } from '../../../base/group-by.js';
 import { shellQuote } from '../../../base/shell-quote.js';
 import { isoTime } from '../../../base/time/clock.js';
 import { similarNames } from '../../../base/validation/closest.js';
@@ -35,11 +34,11 @@ type Filter = NonNullable<Need['filter']>;
 
 export function stuckNeeds(work: Work): Need[] {
   const queued = work.waits.filter((wait) => wait.queued > 0 && !isRunByManagers(wait.capability));
-  const waiting = [...groupBy(queued, ({ capability }) => capability)].flatMap(([capability, waits]) => {
+  const waiting = [...Map.groupBy(queued, ({ capability }) => capability)].flatMap(([capability, waits]) => {
     const offering = work.agents.filter(({ capabilities }) => capabilities.some(({ name }) => name === capability));
     const online = offering.filter(({ status }) => status !== 'offline');
-    if (online.length === 0) return unoffered(waits, offering, work);
-    const needs = [...groupBy(waits, ({ route }) => route).values()].flatMap(
+    if (online.length === 0) return unoffered(waits as Waits, offering, work);
+    const needs = ([...Map.groupBy(waits, ({ route }) => route).values()] as Waits[]).flatMap(
       (same) => untagged(same, online, work) ?? unavailable(same, online, work) ?? stalled(same, online, work) ?? [],
     );
     return withoutIncluded(needs, work);

@@ -96,7 +96,7 @@ async function readConversation(stores: Stores, id: string, number: number, last
 /** The ends of model calls, tool calls and their approvals among the entries `after` + 1 to `to`. */
 async function endedSteps({ workflows }: Stores, id: string, after: number, to: number): Promise<Ended[]> {
   const found: Ended[] = [];
-  for (let last = after; last < to; ) {
+  for (let last = after; last < to;) {
     // A page with large results ends before its limit.
     const page = await workflows.log(id, last, to - last);
     last = page.at(-1)?.number ?? to;

@@ -1,7 +1,6 @@
 // Arranges the tasks of a tree and the steps of their handlers as one execution. Pure functions.
 // Invariant: every node is listed once, after its parent, or is counted in `omitted`.
 
-import { groupBy } from '../../../base/group-by.js';
 import { type Amounts, exact } from '../../../core/policies/budgets/contract.js';
 import { addAmounts, addEstimate, isInSteps } from '../../../core/policies/costs/rules.js';
 import type { StepCostRow, TaskCostRow } from '../../../core/policies/costs/store.js';
@@ -146,7 +145,7 @@ function inOrderOfHistory(siblings: readonly ExecutionNode[]): ExecutionNode[] {
 
 /** Iterative, because a chain may be deeper than the call stack. */
 function depthFirst(nodes: readonly ExecutionNode[]): ExecutionNode[] {
-  const children = groupBy(nodes, ({ parent }) => parent);
+  const children = Map.groupBy(nodes, ({ parent }) => parent);
   // An undo task is submitted early, and runs last.
   const startOf = ({ kind, segments }: ExecutionNode): number =>
     kind === 'undo' ? Number.MAX_SAFE_INTEGER : (segments[0]?.from ?? 0);

@@ -1,6 +1,5 @@
 // Adds the dependencies that a pattern declares to the nodes of its steps. A history does not record them.
 
-import { groupBy } from '../../../base/group-by.js';
 import type { Pattern } from '../../automation/patterns/contract.js';
 import { dependenciesOf, type Steps } from '../../automation/patterns/order.js';
 import type { ExecutionNode } from './contract.js';
@@ -13,7 +12,7 @@ const endOf = ({ segments }: ExecutionNode): number => segments.at(-1)?.to ?? 0;
 /** Sets `after` of `nodes`, the children of the pattern's task. Their names are those that `run-pattern` gives. */
 export function linkSteps(pattern: Pattern, nodes: readonly ExecutionNode[]): void {
   const stepNodes = nodes.filter(({ kind }) => kind !== 'undo');
-  const byStep = groupBy(stepNodes, ({ name }) => name.replace(/ \d+$/, ''));
+  const byStep = Map.groupBy(stepNodes, ({ name }) => name.replace(/ \d+$/, ''));
 
   /** Returns the nodes after which all of these steps have ended. */
   function link(steps: Steps, prefix: string, before: readonly ExecutionNode[]): readonly ExecutionNode[] {

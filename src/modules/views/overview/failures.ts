@@ -4,7 +4,6 @@
 import { Memoized } from '../../../base/async/memoized.js';
 import type { ErrorRecord } from '../../../base/errors/record.js';
 import { isStoreOutage } from '../../../base/errors/store-outage.js';
-import { groupBy } from '../../../base/group-by.js';
 import { splitTaskId } from '../../../base/names.js';
 import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
 import type { DeadLetterStore } from '../../../core/queue/dead-letters/store.js';
@@ -156,7 +155,7 @@ function group(
   callers: ReadonlySet<string>,
   diedOf: ReadonlyMap<string, number>,
 ): FailureGroup[] {
-  return [...groupBy(letters, ({ fingerprint }) => fingerprint)].map(([fingerprint, all]) => {
+  return [...Map.groupBy(letters, ({ fingerprint }) => fingerprint)].map(([fingerprint, all]) => {
     const { code, message, isTask, died_at: lastAt } = all[0]!;
     const capabilities = [...new Set(all.map(({ capability }) => capability))].sort();
     const subscriptions = all.flatMap(({ subscription }) => subscription ?? []);

@@ -1,6 +1,5 @@
 // The reply queues that do not accept their replies.
 
-import { groupBy } from '../../../base/group-by.js';
 import { count } from '../../../base/wording.js';
 import { queueOfRequest } from '../../../core/queue/replies/request.js';
 import { type FailedReply, MAX_FAILED } from '../../../core/queue/replies/store.js';
@@ -8,7 +7,7 @@ import type { Need } from './contract.js';
 
 export function replyNeeds(failed: readonly FailedReply[]): Need[] {
   const isMore = failed.length >= MAX_FAILED;
-  return [...groupBy(failed, ({ request }) => queueOfRequest(request))].map(([queue, replies]) => ({
+  return [...Map.groupBy(failed, ({ request }) => queueOfRequest(request))].map(([queue, replies]) => ({
     kind: 'reply_failing',
     title: `Queue ${queue} has not accepted the replies to ${isMore ? 'at least ' : ''}${count(replies.length, 'message')}`,
     detail: replies[0]!.problem,

@@ -1,6 +1,5 @@
 // Determines what needs attention, in which order, and which command fixes it. Pure functions.
 
-import { groupBy } from '../../../base/group-by.js';
 import { isoTime } from '../../../base/time/clock.js';
 import { count, list, shorten } from '../../../base/wording.js';
 import type { SubscriptionState } from '../../../core/messaging/subscriptions/contract.js';
@@ -443,7 +442,7 @@ function capabilitiesOf(
   const offers = offersOf(records);
   const [waiting, atLimits] = [countBy(waits, readyTasks), countBy(waits, limitedTasks)];
   const startable = countBy(waits, (wait) => wait.startable);
-  const ready = groupBy(waits.filter(isReady), ({ capability }) => capability);
+  const ready = Map.groupBy(waits.filter(isReady), ({ capability }) => capability);
   const stateOf = (capability: string): CapabilityState => {
     const times = ready.get(capability)?.map(({ since }) => since);
     const { agents = 0, slots = 0, occupied = 0 } = offers.get(capability) ?? {};

@@ -1,7 +1,6 @@
 // Arranges the members of a tree depth first, and sums their states, costs and durations. Pure functions.
 // Invariant: every stored member is listed exactly once, after its parent, and is counted in each of its ancestors.
 
-import { groupBy } from '../../../base/group-by.js';
 import { type Amounts, exact } from '../../../core/policies/budgets/contract.js';
 import type { TreeTask } from '../../../core/queue/task/lookup.js';
 import { isFinal, type TaskState } from '../../../core/tasks/contract.js';
@@ -145,7 +144,7 @@ function branchesOf(depthFirst: readonly Placed[]): Branch[] {
 /** Links the members, and returns them depth first. Iterative, because a chain may be deeper than the call stack. */
 export function arrange(members: readonly Member[]): Placed[] {
   const ordered = members.toSorted(bySubmission);
-  const childrenOf: ReadonlyMap<string | undefined, Member[]> = groupBy(ordered, ({ parent }) => parent);
+  const childrenOf: ReadonlyMap<string | undefined, Member[]> = Map.groupBy(ordered, ({ parent }) => parent);
   const found = new Map<Member, Placed>();
   // Ids can be reused after retention, so parents may form a cycle. Its oldest member then becomes a top-level task.
   for (const top of (childrenOf.get(undefined) ?? []).concat(ordered)) {

@@ -1,6 +1,5 @@
 // Selects the tasks of a large tree that are worth listing: failures first, then unfinished work. Pure functions.
 
-import { groupBy } from '../../../base/group-by.js';
 import { isFinal } from '../../../core/tasks/contract.js';
 import type { Branch, Selection } from './assemble.js';
 import type { TreeNode } from './contract.js';
@@ -53,7 +52,7 @@ export function folding(requested: string): Selection {
 
 /** The siblings that remain when each fan-out is reduced to its most notable tasks. */
 function sample(siblings: readonly Branch[], rankOf: (branch: Branch) => number): Branch[] {
-  const groups = groupBy(siblings, ({ member }) => member.task?.capability);
+  const groups = Map.groupBy(siblings, ({ member }) => member.task?.capability);
   return [...groups.values()].flatMap((group) =>
     group.length <= FAN_OUT
       ? group

@@ -61,7 +61,7 @@ function commandOf(template: string): fc.Arbitrary<string[]> {
 it.each(Object.entries(COMMANDS))('gives the same replies for %s', async (_, templates) => {
   const command = fc.oneof(...[...templates.split(', '), 'TYPE', 'EXISTS'].map(commandOf));
   const key = `${live.keys.prefix}:key`;
-  const property = fc.asyncProperty(fc.array(command, { minLength: 20, maxLength: 60 }), async (commands) => {
+  const property = fc.property(fc.array(command, { minLength: 20, maxLength: 60 }), async (commands) => {
     const repliesOf = async (redis: Redis) => {
       await runScript(redis, CALL, [key, 'DEL']);
       return Promise.all(commands.map(([name, ...args]) => outcomeOf(runScript(redis, CALL, [key, name!, ...args]))));

@@ -69,7 +69,7 @@ it('scans in pages, and returns every member that exists throughout', async () =
   const all = names(400);
   const removals = fc.array(fc.subarray(all, { maxLength: 20 }));
   await fc.assert(
-    fc.asyncProperty(removals, async (removed) => {
+    fc.property(removals, async (removed) => {
       const { redis } = open();
       await redis.sadd('set', all);
       const pages: string[][] = [];

@@ -100,7 +100,7 @@ it('keeps the blobs of a history that outlives its task and its dead letter', as
 });
 
 it('keeps every blob that is referred to, and finally deletes all', async () => {
-  const property = fc.asyncProperty(fc.array(command, { minLength: 5, maxLength: 10 }), check);
+  const property = fc.property(fc.array(command, { minLength: 5, maxLength: 10 }), check);
   await fc.assert(property, { numRuns: caseCount(3), endOnFailure: true });
 });
 

@@ -30,7 +30,7 @@ describe.each<[string, () => Promise<BlobIndex>]>([
 ])('%s', (_, open) => {
   it('releases the blobs of a tree exactly when it has been gone, without interruption, for the interval', async () => {
     const { clock } = live;
-    const property = fc.asyncProperty(fc.array(command, { maxLength: 40, size: 'max' }), async (commands) => {
+    const property = fc.property(fc.array(command, { maxLength: 40, size: 'max' }), async (commands) => {
       const index = await open();
       /** `goneAt`: the times of the checks that found it gone, since anything else happened to it. */
       const trees = new Map<string, { keys: string[]; usedAt: number; touchedAt: number; goneAt: number[] }>();

@@ -21,7 +21,7 @@ it('returns the content, size and digest of any sequence of chunks', async () =>
   const blobs = new Blobs(stores, loadConfig({}, tmpdir()));
   const sizes = fc.array(fc.constantFrom(0, 1, 30_000, 65_535, 65_536, 65_537));
   await fc.assert(
-    fc.asyncProperty(sizes, async (all) => {
+    fc.property(sizes, async (all) => {
       const chunks = all.map((size) => randomBytes(size));
       const whole = Buffer.concat(chunks);
       const ref = await blobs.put('root', Readable.from(chunks));

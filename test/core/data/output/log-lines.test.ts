@@ -7,8 +7,8 @@ const about = { at: 1, level: 'info', agent: 'a'.repeat(128) } as const;
 const encoded = (message: string, fields: object) =>
   encodeLine({ ...about, message, fields: redact(fields) as object });
 
-it('keeps a line that fits unchanged', () => {
-  fc.assert(
+it('keeps a line that fits unchanged', async () => {
+  await fc.assert(
     fc.property(fc.string(), fc.jsonValue({ maxDepth: 2 }), (message, value) => {
       const line = { ...about, message, fields: { value } };
       expect(JSON.parse(encodeLine(line))).toEqual(JSON.parse(JSON.stringify(line)));
@@ -16,10 +16,10 @@ it('keeps a line that fits unchanged', () => {
   );
 });
 
-it('fits any line, and keeps both ends of its message', () => {
+it('fits any line, and keeps both ends of its message', async () => {
   const long = fc.tuple(fc.constantFrom('a', '\u0000', '😀', '"'), fc.nat(20_000)).map(([unit, n]) => unit.repeat(n));
   const fields = fc.dictionary(fc.oneof(fc.string(), long), fc.oneof(long, fc.anything({ withBigInt: true })));
-  fc.assert(
+  await fc.assert(
     fc.property(long, fields, (middle, fields) => {
       const message = `first ${middle} last`;
       const json = encodeLine({ ...about, message, fields });

@@ -2,13 +2,13 @@
 import fc from 'fast-check';
 import { fromCursor, toCursor } from '../../../../src/core/data/output/rules.js';
 
-it('reads back the positions of any cursor', () => {
+it('reads back the positions of any cursor', async () => {
   const position = fc.oneof(
     fc.maxSafeNat(),
     fc.nat(),
     fc.nat({ max: 2 ** 26 }).chain((high) => fc.constantFrom(high * 36 ** 5, high * 36 ** 5 + 36 ** 5 - 1)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(position, { minLength: 1, maxLength: 64 }), (positions) => {
       expect(fromCursor(toCursor(positions), positions.length)).toEqual(positions);
     }),

@@ -57,7 +57,7 @@ export function testOutputStore(open: () => Promise<OutputWorld>): void {
     w.output.read({ channel: 'chunks', id, partition: 0, after: 0, since: 0, ...over });
   async function records(id: string, over: Partial<ReadQuery> = {}) {
     const all = [];
-    for (let after = over.after ?? 0; ; ) {
+    for (let after = over.after ?? 0; ;) {
       const read = await page(id, { ...over, after });
       if (read === 'unknown' || 'goneUntil' in read) throw new Error(JSON.stringify(read));
       all.push(...read.records);

@@ -112,7 +112,7 @@ it('gives every reader the value that was written', async () => {
     expect(sizes).toEqual(bytes > THRESHOLD ? [bytes, bytes, bytes] : []);
   };
   // Concurrently, since each sample waits for its retries.
-  const samples = fc.sample(values, { numRuns: 40 });
+  const samples = await fc.sample(values, { numRuns: 40 });
   await Promise.all(samples.map(check));
   expect(made).toBe(2 * samples.length);
 });

@@ -46,7 +46,7 @@ if (isRealRedis())
     const event = fc.record({ number: fc.oneof(near, near, far), redelivered: fc.boolean() });
     try {
       await fc.assert(
-        fc.asyncProperty(fc.array(event, { maxLength: 60 }), async (events) => {
+        fc.property(fc.array(event, { maxLength: 60 }), async (events) => {
           const keys = testKeys();
           const live = new RedisFeedStore(redis, keys, { length: 1000, connect: async () => redis });
           const embedded = embeddedRedis();

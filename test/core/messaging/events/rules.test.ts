@@ -24,7 +24,7 @@ describe('a pattern', () => {
     expect(matchesTopic(pattern, topic)).toBe(expected);
   });
 
-  it('matches the reference implementation for any pattern and topic', () => {
+  it('matches the reference implementation for any pattern and topic', async () => {
     // Slow reference implementation: tries every '#' at every length.
     const slow = ([part, ...rest]: string[], words: string[]): boolean => {
       if (part === undefined) return words.length === 0;
@@ -33,7 +33,7 @@ describe('a pattern', () => {
     };
     const parts = fc.array(fc.constantFrom('a', 'b', '*', '#'), { minLength: 1, maxLength: 7 });
     const words = fc.array(fc.constantFrom('a', 'b'), { minLength: 1, maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(parts, words, (pattern, topic) => {
         expect(matchesTopic(pattern.join('.'), topic.join('.'))).toBe(slow([...pattern], topic));
       }),
@@ -84,9 +84,9 @@ describe('a filter', () => {
   });
 });
 
-it('a cursor never moves backwards or hides missing events', () => {
+it('a cursor never moves backwards or hides missing events', async () => {
   const ids = fc.record({ oldest: fc.integer({ min: 1, max: 30 }), length: fc.integer({ min: 0, max: 30 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(ids, fc.integer({ min: 0, max: 70 }), fc.boolean(), ({ oldest, length }, seq, same) => {
       const at = (n: number) => `${n}-1700000000000`;
       const newest = oldest + length - 1;

@@ -47,7 +47,7 @@ describe('a broadcast', () => {
 
   it('runs once on an agent that is busy or reconnects, within its limit', () =>
     fc.assert(
-      fc.asyncProperty(steps, fc.integer({ min: 1, max: 8 }), async (all, requests) => {
+      fc.property(steps, fc.integer({ min: 1, max: 8 }), async (all, requests) => {
         await open();
         const ran: number[] = [];
         let [sent, running, peak] = [0, 0, 0];

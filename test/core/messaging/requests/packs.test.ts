@@ -37,7 +37,7 @@ async function open() {
 
 it('gives concurrent requests the outcomes of sequential ones, also while either side reconnects', () =>
   fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.constantFrom(...(Object.keys(RESULTS) as Kind[])), { minLength: 8, maxLength: 16 }),
       fc.constantFrom('none', 'agent', 'caller'),
       async (kinds, outage) => {
@@ -133,7 +133,7 @@ describe('packs of requests', () => {
 
   it('give each request the outcome that it has alone', () =>
     fc.assert(
-      fc.asyncProperty(fc.array(request, { maxLength: 40 }), async (drawn) => {
+      fc.property(fc.array(request, { maxLength: 40 }), async (drawn) => {
         const { fleet, ask, sequential, hold } = await openBusy();
         const all = [{}, {}, ...drawn];
         const alone = await sequential(all);

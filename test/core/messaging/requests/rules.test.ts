@@ -20,8 +20,8 @@ const idsOf = (fleet: readonly AgentRecord[], routing: Routing) =>
   route(fleet, routing).order.map(({ agent_id }) => agent_id);
 
 describe('balancing', () => {
-  it('yields each eligible agent exactly once, and counts why the others are ineligible', () => {
-    fc.assert(
+  it('yields each eligible agent exactly once, and counts why the others are ineligible', async () => {
+    await fc.assert(
       fc.property(aFleet, strategy, excluded, fc.nat(), (fleet, chosen, out, seed) => {
         const { order, skipped } = route(fleet, {
           ...(chosen && { strategy: chosen }),
@@ -43,8 +43,8 @@ describe('balancing', () => {
     );
   });
 
-  it('orders by load relative to capacity by default, like a naive minimum search', () => {
-    fc.assert(
+  it('orders by load relative to capacity by default, like a naive minimum search', async () => {
+    await fc.assert(
       fc.property(aFleet, fc.nat(), (fleet, seed) => {
         const { order } = route(fleet, { random: seeded(seed) });
         const rest = [...order];
@@ -70,8 +70,8 @@ describe('balancing', () => {
     expect(firsts.size).toBe(4);
   });
 
-  it('rotates round-robin, and skips no agent when agents join and leave', () => {
-    fc.assert(
+  it('rotates round-robin, and skips no agent when agents join and leave', async () => {
+    await fc.assert(
       fc.property(aFleet, fc.nat({ max: 11 }), (fleet, gone) => {
         const routing = { strategy: 'round-robin' as const, random: seeded(0) };
         const everyone = idsOf(fleet, routing);

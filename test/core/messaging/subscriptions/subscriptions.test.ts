@@ -35,7 +35,7 @@ const plans = fc.record({
 
 it('handles each event or makes it a dead letter, whatever cuts, deployments and failures occur', () =>
   fc.assert(
-    fc.asyncProperty(plans, async ({ concurrency, events, faults }) => {
+    fc.property(plans, async ({ concurrency, events, faults }) => {
       fleet = new VirtualFleet();
       client = await fleet.connect();
       const done: number[] = [];

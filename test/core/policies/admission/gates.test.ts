@@ -31,7 +31,7 @@ it('a closed gate stops exactly its tasks, and opening it starts them, even with
     jobs: fc.array(job, { minLength: 4, maxLength: 15 }),
     fetchMode: fc.constantFrom('pull', 'push'),
   });
-  const property = fc.asyncProperty(load, async ({ gate, jobs, fetchMode }) => {
+  const property = fc.property(load, async ({ gate, jobs, fetchMode }) => {
     const fleet = await new Fleet(2).open();
     const { instance, limits } = fleet.client;
     await fleet.until(limits.set('shared', { concurrency: 1 }));

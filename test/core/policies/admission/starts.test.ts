@@ -402,7 +402,7 @@ it('no task of a run starts before all its ancestors have ended, whichever fail'
     if (fails) throw new NonRetryableError('as planned');
   });
   agents.push(await agent('ann', job, { concurrency: 10 }).start(world.client));
-  const property = fc.asyncProperty(fc.array(node, { minLength: 6, maxLength: 10 }), async (nodes) => {
+  const property = fc.property(fc.array(node, { minLength: 6, maxLength: 10 }), async (nodes) => {
     ran.clear();
     const edges = nodes.map((each, n) => new Map(n < 3 ? [] : each.edges.map(([to, rule]) => [to % n, rule])));
     const tasks = nodes.map((parameters, n) => ({

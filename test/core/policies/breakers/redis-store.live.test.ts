@@ -168,7 +168,7 @@ describeOnRedis('the breaker store on Redis', () => {
     // Each run creates a separate store on this connection.
     world.redis.setMaxListeners(0);
     await fc.assert(
-      fc.asyncProperty(fc.array(command, { minLength: 5, maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(command, { minLength: 5, maxLength: 40 }), async (steps) => {
         const keys = keysFor(`${world.keys.prefix}-both-${turn++}`);
         const clocks = [new ManualClock(), new ManualClock()] as const;
         const live = new RedisBreakerStore(world.redis, world.redis, keys, { now: () => clocks[0].now() });

@@ -39,8 +39,8 @@ it('doubles the open duration each time, up to the cap', () => {
   expect(waits).toEqual([5000, 10_000, 20_000, 40_000, 80_000, 120_000, 120_000, 120_000]);
 });
 
-it('adds at most 20% jitter and never shortens the open duration', () => {
-  fc.assert(
+it('adds at most 20% jitter and never shortens the open duration', async () => {
+  await fc.assert(
     fc.property(
       anyRules,
       fc.integer({ min: 1, max: 10_000 }),
@@ -64,7 +64,7 @@ it('does not open on a single failure unless configured to', async () => {
     return (await breakers.list())[0]?.state?.state === 'open';
   };
   await fc.assert(
-    fc.asyncProperty(anyRules, async (some) => {
+    fc.property(anyRules, async (some) => {
       expect(await opens(0, 1, some)).toBe(some.volume === 1);
     }),
   );
@@ -189,7 +189,7 @@ class Twin {
   }
 }
 
-it('matches the reference model, and never allows two concurrent probes', () => {
+it('matches the reference model, and never allows two concurrent probes', async () => {
   const steps = fc.array(
     fc.oneof(
       { weight: 6, arbitrary: fc.record({ do: fc.constant('outcome' as const), ok: fc.boolean() }) },
@@ -203,7 +203,7 @@ it('matches the reference model, and never allows two concurrent probes', () => 
     ),
     { maxLength: 120 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(anyRules, steps, (some, all: readonly Step[]) => {
       const small = { ...some, volume: Math.min(some.volume, 6) };
       const twin = new Twin(small);
@@ -256,9 +256,9 @@ it('continues the backoff only if it reopens soon after closing', () => {
   expect(nextTrips(closed, 40_000)).toBe(1);
 });
 
-it("is not opened by one agent's failures plus one from another, but is by two failing agents or by many with a few each", () => {
+it("is not opened by one agent's failures plus one from another, but is by two failing agents or by many with a few each", async () => {
   const voice = (outcomes: number) => ({ at: 100, failing: true, outcomes });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 4, max: 100 }), fc.integer({ min: 1, max: 1e6 }), (volume, many) => {
       expect(majorityFails([voice(many), voice(1)], 0, 2, volume)).toBe(false);
       const half = Math.ceil(volume / 2);

@@ -23,13 +23,13 @@ describe('the failures that count for a capability', () => {
     return total;
   }
 
-  it('are at most twice the failures of the other tenants, and never more than there were', () => {
+  it('are at most twice the failures of the other tenants, and never more than there were', async () => {
     const holds = (sequence: [string, boolean][]) => {
       const failures = sequence.filter(([, fails]) => fails);
       const others = failures.filter(([tenant]) => tenant !== 'a');
       return counted(sequence) <= Math.min(failures.length, 2 * others.length);
     };
-    fc.assert(fc.property(results, holds));
+    await fc.assert(fc.property(results, holds));
   });
 
   it('are all failures of an outage, and none of a failing minority', () => {

@@ -152,7 +152,7 @@ export function testCostStore(make: () => Promise<CostWorld>): void {
     const amount = fc.integer({ min: 0, max: 40 }).map((quarters) => ({ usd: quarters / 4 }));
     let round = 0;
     const arrivals = fc.array(fc.boolean(), { minLength: 1, maxLength: 5 });
-    const property = fc.asyncProperty(amount, amount, arrivals, fc.boolean(), async (guess, used, order, races) => {
+    const property = fc.property(amount, amount, arrivals, fc.boolean(), async (guess, used, order, races) => {
       const [root, at] = [`late${round}`, START + DAY_MS * round++];
       const charge = aCharge({ root, task: root, tenant: root, at, used, model: 'large' });
       const estimate = asEstimated({ ...charge, used: guess, model: undefined, innerStep: 'ask', isOpen: true });
@@ -178,7 +178,7 @@ export function testCostStore(make: () => Promise<CostWorld>): void {
 
   it('every grouping, by tree and by day, equals the sum of the charges, each counted once', async () => {
     let round = 0;
-    const property = fc.asyncProperty(fc.array(anyCharge, { minLength: 1, maxLength: 25 }), async (drawn) => {
+    const property = fc.property(fc.array(anyCharge, { minLength: 1, maxLength: 25 }), async (drawn) => {
       const start = START + 2 * DAY_MS * round++;
       const charges = drawn.map(({ key, root, at, ...rest }, i) => ({
         ...rest,

@@ -87,7 +87,7 @@ async function play(
 describe('round-robin', () => {
   it('serves a task whenever one waits, in FIFO order per tenant, and never twice', async () => {
     await fc.assert(
-      fc.asyncProperty(moves, async (list) => {
+      fc.property(moves, async (list) => {
         const seen = new Set<string>();
         await play(list, ({ served, waiting }) => {
           if (served === undefined) return;
@@ -102,7 +102,7 @@ describe('round-robin', () => {
 
   it("serves each other tenant at most once between a tenant's turns, or twice before its first", async () => {
     await fc.assert(
-      fc.asyncProperty(moves, async (list) => {
+      fc.property(moves, async (list) => {
         // Per waiting tenant: how often each other tenant was served since it arrived or was last served, and which of
         // the two applies.
         const passed = new Map<string, Map<string, number>>();
@@ -155,8 +155,8 @@ describe('a rate', () => {
     expect(waitForToken(rate, until, 1_000_600)).toBeUndefined();
   });
 
-  it('matches a bucket that is refilled every millisecond', () => {
-    fc.assert(
+  it('matches a bucket that is refilled every millisecond', async () => {
+    await fc.assert(
       fc.property(rates, fc.array(fc.integer({ min: 0, max: 3000 }), { maxLength: 60 }), (rate, gaps) => {
         let [now, until] = [1_000_000, 0];
         // Reference model: a bucket and its level at a point in time.
@@ -175,8 +175,8 @@ describe('a rate', () => {
     );
   });
 
-  it('returns the wait until the next token, to within 1.5 ms', () => {
-    fc.assert(
+  it('returns the wait until the next token, to within 1.5 ms', async () => {
+    await fc.assert(
       fc.property(rates, fc.integer({ min: 0, max: 20_000 }), (rate, ahead) => {
         const now = 1_000_000;
         const wait = waitForToken(rate, now + ahead, now);

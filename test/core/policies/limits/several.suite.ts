@@ -303,7 +303,7 @@ export function testSeveralLimits(make: () => Promise<LimitStoreWorld>): void {
       const weight = fc.integer({ min: 1, max: 500 });
       let runs = 0;
       await fc.assert(
-        fc.asyncProperty(weight, weight, async (used, unused) => {
+        fc.property(weight, weight, async (used, unused) => {
           const key = `api-${runs++}`;
           // At one token per minute, no token is refilled during a run.
           await world.limits.set(key, { rate: { tokens: 1000, perMs: 1000 * 60_000 } });

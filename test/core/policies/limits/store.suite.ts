@@ -239,7 +239,7 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
       await world.limits.clear('gpu');
       expect((await world.limits.find('gpu'))!.definition).toBeUndefined();
       const steps: number[] = [];
-      for (let more = true; more; ) {
+      for (let more = true; more;) {
         const step = await release();
         steps.push(step.ready.length);
         more = step.more;
@@ -356,7 +356,7 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
 
     const order = async (first: string): Promise<string[]> => {
       const seen: string[] = [];
-      for (let id: string | undefined = first; id !== undefined; ) {
+      for (let id: string | undefined = first; id !== undefined;) {
         await stage.claim(id);
         const { ready }: { readonly ready: readonly { readonly id: string }[] } = await settle(id);
         id = ready[0]?.id;

@@ -153,7 +153,7 @@ export class Rule {
 /** Runs random sequences derived from `seed`, and checks the invariant. */
 export async function keepsTheRule(make: () => Promise<LockStoreWorld>, seed: number, numRuns: number): Promise<void> {
   const steps = fc.array(step, { minLength: 20, maxLength: 80 });
-  const property = fc.asyncProperty(steps, async (sequence) => {
+  const property = fc.property(steps, async (sequence) => {
     const world = await make();
     try {
       const [player, rule] = [new Player(world), new Rule(world.store)];

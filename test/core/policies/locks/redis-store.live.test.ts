@@ -129,7 +129,7 @@ it("keeps a lock held by an earlier version's process after a Redis restart", as
 
 if (isRealRedis())
   it('matches the embedded server on random operations', async () => {
-    const property = fc.asyncProperty(fc.array(stepOrRewind, { minLength: 10, maxLength: 60 }), async (steps) => {
+    const property = fc.property(fc.array(stepOrRewind, { minLength: 10, maxLength: 60 }), async (steps) => {
       const worlds = [await liveWorld(), await embeddedWorld()] as const;
       try {
         const [live, memory] = worlds.map((world) => new Player(world)) as [Player, Player];

@@ -58,9 +58,9 @@ export class Month {
 
   async run(seed: number, days: number): Promise<void> {
     for (const service of ['price', 'mail'] as const) await this.deploy(service);
-    for (const [n, { service, event, approvals }] of fc
-      .sample(day, { seed, numRuns: days, unbiased: true })
-      .entries()) {
+    for (const [n, { service, event, approvals }] of (
+      await fc.sample(day, { seed, numRuns: days, unbiased: true })
+    ).entries()) {
       await this[event](service);
       await this.#submitWork();
       if (n === Math.floor(days / 2)) await this.#loseRedis();

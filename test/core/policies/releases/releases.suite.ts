@@ -54,7 +54,7 @@ export function releasesSuite(open: () => Promise<Stage>, numRuns: number): void
   const naming = (release: string, name = 'plain') => capability(name).handle(() => release);
 
   it('runs any work on fitting agents, and on the release that began it', async () => {
-    const property = fc.asyncProperty(deployments, async (plan) => {
+    const property = fc.property(deployments, async (plan) => {
       await begin();
       try {
         await deployAll(plan);

@@ -45,8 +45,8 @@ const arrived = (message: OutgoingMessage): IncomingMessage => ({
   redelivered: false,
 });
 
-it('reads any message in a dead-letter queue as an exportable dead letter', () => {
-  fc.assert(
+it('reads any message in a dead-letter queue as an exportable dead letter', async () => {
+  await fc.assert(
     fc.property(incoming, (message) => {
       const letter = readLetter(message, QUEUE);
       expect(deadLetter.safeParse(letter).error).toBeUndefined();
@@ -57,8 +57,8 @@ it('reads any message in a dead-letter queue as an exportable dead letter', () =
   );
 });
 
-it("believes no header of a message with an event's routing key", () => {
-  fc.assert(
+it("believes no header of a message with an event's routing key", async () => {
+  await fc.assert(
     fc.property(incoming, (message) => {
       const headers = { ...message.headers, 'x-muster-key': 'task.build.p2', 'x-muster-given-up': true };
       const letter = readLetter({ ...message, headers, routingKey: 'event.x.task.build.b' }, QUEUE);
@@ -69,9 +69,9 @@ it("believes no header of a message with an event's routing key", () => {
   );
 });
 
-it('produces the same dead letter from a re-imported message', () => {
+it('produces the same dead letter from a re-imported message', async () => {
   const letters = fc.record({ task: fc.boolean(), code: text, message: text, agent: text, body: text });
-  fc.assert(
+  await fc.assert(
     fc.property(letters, ({ task, code, message, agent, body }) => {
       const error = { code: code || 'E', message };
       const made = readLetter(
@@ -123,7 +123,7 @@ it('explains a rejected message with the position of the JSON error, or its exce
 
 it('splits a file into the same lines regardless of chunking', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.json(), { maxLength: 8 }),
       fc.array(fc.nat(30), { maxLength: 20 }),
       fc.constantFrom('', '\ufeff'),
@@ -151,7 +151,7 @@ it('reports a line that is not UTF-8, and continues', async () => {
   expect(lines).toEqual(['"a"', expect.objectContaining({ code: 'INVALID_INPUT', message }), '"b"']);
 });
 
-it('rejects an invalid patch or assignment by name, and never mutates its input', () => {
+it('rejects an invalid patch or assignment by name, and never mutates its input', async () => {
   const path = fc.oneof(fc.constantFrom('/a', '/a/b', '/-', '/__proto__/x', '/a/constructor', '', 'a', '/a~1b'), text);
   const operation = fc.record(
     {
@@ -163,7 +163,7 @@ it('rejects an invalid patch or assignment by name, and never mutates its input'
     { requiredKeys: [] },
   );
   const patch = fc.oneof(fc.array(operation, { maxLength: 4 }), fc.jsonValue());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.jsonValue(), patch, fc.tuple(path, text), (payload, given, [place, value]) => {
       const before = JSON.stringify(payload);
       for (const change of [() => applyPatch(payload, given), () => applyAssignment(payload, `${place}=${value}`)]) {

@@ -116,14 +116,14 @@ describe('verdicts', () => {
     expect(verdict(response(429), {}, { failedAttempts: 2 }).do).toBe('put_off');
   });
 
-  it('never waits less than an error asks for, up to a day', () => {
+  it('never waits less than an error asks for, up to a day', async () => {
     const cases = fc.record({
       ms: fc.oneof(fc.integer({ min: 0, max: 2e8 }), fc.double({ min: 0, noNaN: true })),
       random: fc.double({ min: 0, max: 0.999, noNaN: true }),
       rateLimited: fc.integer({ min: 0, max: 60 }),
       isRateLimit: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(cases, ({ ms, isRateLimit, ...more }) => {
         const thrown = isRateLimit ? new RateLimitedError('429', { retryAfterMs: ms }) : new RetryAfterError('503', ms);
         const { do: decided, afterMs } = verdict(thrown, { cap_ms: 1 }, more) as { do: string; afterMs: number };

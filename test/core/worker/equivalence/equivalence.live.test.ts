@@ -86,7 +86,7 @@ async function sample(settings: Settings): Promise<void> {
     await w.join('worker', workerOffer(subjectOf, processOf()), { concurrency: 50 });
     const compared = Promise.all([...subjects].map(([seed, subject]) => differences(w, seed, subject)));
     let agents = 0;
-    for (let isOver = false; !isOver; ) {
+    for (let isOver = false; !isOver;) {
       let process!: ReturnType<typeof processOf>;
       const used = new Promise<false>((resolve) => {
         let calls = 0;

@@ -42,7 +42,7 @@ class Generator {
   program(): Program {
     const { runsAs, size } = this.#shape;
     const body: Statement[] = [];
-    for (const count = this.#chance.from(Math.ceil(size / 2), size); this.#count < count; ) {
+    for (const count = this.#chance.from(Math.ceil(size / 2), size); this.#count < count;) {
       body.push(this.#statement(0));
       // The next attempt would also repeat the failures of stragglers, which no plain program does.
       if (runsAs === 'workflow' && !this.#hasStragglers && this.#chance.hit(0.15))

@@ -20,7 +20,7 @@ it('fills each page with matches, and pages through all of them once', async () 
     );
     const list = async (limit: number, ...filter: string[]): Promise<string[]> => {
       const ids: string[] = [];
-      for (let cursor: string[] = []; ; ) {
+      for (let cursor: string[] = []; ;) {
         const words = ['workflow', 'list', '--limit', String(limit), ...filter, ...cursor];
         const { items, next } = (await json(words, environmentOf(w))).document;
         ids.push(...items.map((item: { workflow_id: string }) => item.workflow_id));

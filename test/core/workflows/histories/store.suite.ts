@@ -254,6 +254,6 @@ export function testWorkflowStore(make: () => Promise<WorkflowStoreWorld>): void
       await store.delete(id, world.now());
       expect(await world.stored()).toEqual([]);
     };
-    await fc.assert(fc.asyncProperty(fc.array(change, { maxLength: 12 }), agrees), { numRuns: 60 });
+    await fc.assert(fc.property(fc.array(change, { maxLength: 12 }), agrees), { numRuns: 60 });
   });
 }

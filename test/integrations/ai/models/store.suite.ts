@@ -20,7 +20,7 @@ export function testAnswerCache(make: (capacity?: number) => Promise<CacheWorld>
       hours: fc.integer({ min: 1, max: 99 }),
     });
     const puts = fc.uniqueArray(anyPut, { selector: ({ hours }) => hours, minLength: 5, maxLength: 30 });
-    const property = fc.asyncProperty(puts, async (drawn) => {
+    const property = fc.property(puts, async (drawn) => {
       const { cache, close } = await make(capacity);
       let model: { key: string; answer: string; hours: number }[] = [];
       for (const { key, length, hours } of drawn) {

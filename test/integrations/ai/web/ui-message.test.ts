@@ -120,7 +120,7 @@ it('shows exactly the runs that counted, however steps interleave and fail', asy
     step: fc.integer({ min: 0, max: 3 }),
     fails: fc.integer({ min: 0, max: 9 }).map((n) => n === 0),
   });
-  const property = fc.asyncProperty(fc.array(move, { maxLength: 60, size: 'max' }), async (moves) => {
+  const property = fc.property(fc.array(move, { maxLength: 60, size: 'max' }), async (moves) => {
     const steps = [0, 1, 2, 3].map((index) => ({ index, run: 0, at: 0 }));
     const segmentOf = ({ index, run }: (typeof steps)[number]): string => `${index}.${run}`;
     const script = (step: (typeof steps)[number]): unknown[] =>

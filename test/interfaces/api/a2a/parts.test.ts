@@ -43,7 +43,7 @@ it.each<[string, z.ZodType | undefined, object[]]>([
   expect(() => read(schema, parts)).toThrow(expect.objectContaining({ name: 'ContentTypeNotSupportedError' }));
 });
 
-it('reads back every value that it has written', () => {
+it('reads back every value that it has written', async () => {
   const values = fc.jsonValue().filter((value) => value !== null);
-  fc.assert(fc.property(values, (value) => void expect(valueFrom(partsOf(value), undefined)).toEqual(value)));
+  await fc.assert(fc.property(values, (value) => void expect(valueFrom(partsOf(value), undefined)).toEqual(value)));
 });

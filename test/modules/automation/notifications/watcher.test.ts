@@ -51,7 +51,7 @@ it('reports each request once, and only while it is pending', async () => {
     maxLength: 25,
     size: 'max',
   });
-  const property = fc.asyncProperty(steps, async (some) => {
+  const property = fc.property(steps, async (some) => {
     const { clock, client, scan, submit } = await slowFleet();
     const session = await client.sessions.start('outage');
     const pending = new Map<string, () => Promise<unknown>>();

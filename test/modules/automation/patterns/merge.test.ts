@@ -32,10 +32,10 @@ it.each([
   ['majority', [1, 2], undefined],
 ] as const)('%s of %j', (how, results, merged) => expect(merge(results, how)).toEqual(merged));
 
-it('combine keeps every result, in order, unless all are objects', () => {
+it('combine keeps every result, in order, unless all are objects', async () => {
   const notObject = fc.oneof(fc.string(), fc.nat(), fc.array(fc.nat()));
   const any = fc.oneof(notObject, fc.record({ id: fc.nat() }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(any), notObject, fc.array(any, { minLength: 1 }), (before, one, after) => {
       const results = [...before, one, ...after];
       expect(merge(results, 'combine')).toEqual(results.flat());
@@ -43,9 +43,9 @@ it('combine keeps every result, in order, unless all are objects', () => {
   );
 });
 
-it('majority agrees with counting by deep equality', () => {
+it('majority agrees with counting by deep equality', async () => {
   const result = fc.constantFrom<unknown>(1, '1', null, [1], { a: 1, b: 2 }, { b: 2, a: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(result, { maxLength: 5 }), (results) => {
       const votes = (value: unknown) => results.filter((other) => isDeepStrictEqual(other, value)).length;
       expect(merge(results, 'majority')).toEqual(results.find((value) => votes(value) * 2 > results.length));

@@ -21,7 +21,7 @@ describe('a fleet', () => {
   async function serve(requests: number): Promise<string | undefined> {
     const { client } = world;
     await client.releases.promote('v2', { percent: 10, rollbackIf: { maxExtraFailures: 5 } });
-    for (let n = 0; n < requests; ) {
+    for (let n = 0; n < requests;) {
       for (const end = n + 10; n < end; n++) await client.submit('answer', n, { orderKey: `order-${n}` });
       await world.advance(2000);
       const [canary] = await client.releases.list();

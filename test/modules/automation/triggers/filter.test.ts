@@ -54,9 +54,9 @@ it.each<[Match, boolean]>([
   expect(matches(match, event)).toBe(expected);
 });
 
-it('reads * like a regular expression', () => {
+it('reads * like a regular expression', async () => {
   const textOf = (...letters: string[]) => fc.string({ unit: fc.constantFrom(...letters), maxLength: 6 });
-  fc.assert(
+  await fc.assert(
     fc.property(textOf('a', 'b', '*'), textOf('a', 'b'), (pattern, text) => {
       expect(matches({ text: pattern }, { text })).toBe(new RegExp(`^${pattern.replaceAll('*', '.*')}$`).test(text));
     }),
@@ -70,8 +70,8 @@ function pathsIn(value: unknown): Path[] {
   return [[], ['length'], ...inner];
 }
 
-it('trims an event to its limit, and never passes off a changed value as kept', () => {
-  fc.assert(
+it('trims an event to its limit, and never passes off a changed value as kept', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue({ depthSize: 'medium' }), fc.integer({ min: 10, max: 200 }), (value, bytes) => {
       const trimmed = trim(value, bytes);
       expect(Buffer.byteLength(JSON.stringify([trimmed.event, ...trimmed.partial]))).toBeLessThanOrEqual(bytes + 2);

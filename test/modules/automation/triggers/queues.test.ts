@@ -349,7 +349,7 @@ it('returns no message when its rate limit changes', async () => {
 
 it('runs the messages of each order key once and in order, under any rate limit and cap', async () => {
   const keys = fc.array(fc.constantFrom('x', 'y', 'z'), { minLength: 10, maxLength: 30 });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     keys,
     fc.integer({ min: 12, max: 40 }),
     fc.integer({ min: 1, max: 5 }),

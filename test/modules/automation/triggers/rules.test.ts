@@ -65,8 +65,8 @@ it('counts recent attempts, but none from before its last task ended', () => {
   expect(windowsOf(aTrigger('shop'), 0)).toEqual([]);
 });
 
-it('counts every attempt within its window, and none that is over a minute older', () => {
-  fc.assert(
+it('counts every attempt within its window, and none that is over a minute older', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: MINUTE, max: HOUR }),
       fc.integer({ min: 2 * HOUR, max: 3 * HOUR }),

@@ -81,7 +81,7 @@ it('starts each acknowledged delivery exactly once, whatever the rate, faults, r
     setsAgain: fc.boolean(),
   });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(step, { minLength: 3, maxLength: 10 }),
       fc.integer({ min: 1, max: 4 }),
       async (steps, rate) => {

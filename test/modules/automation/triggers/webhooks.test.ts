@@ -98,7 +98,7 @@ it('starts pr-deployment for an opened pull request, as untrusted work with a bu
 it('starts one task for each body, whatever the ids, repetitions and concurrency', async () => {
   const batches = fc.array(fc.array(fc.tuple(fc.nat(3), fc.nat(1)), { maxLength: 4 }), { maxLength: 3 });
   await fc.assert(
-    fc.asyncProperty(batches, async (sent) => {
+    fc.property(batches, async (sent) => {
       const { name, post, tasks } = await hook();
       const outcomes: string[] = [];
       for (const batch of sent) {

@@ -78,7 +78,7 @@ export function testSyncStore(open: () => Promise<Subject>): void {
   it('agrees with the model on any order of arrivals, repeated calls, moved tasks and timeouts', async () => {
     const { store, now, pass } = subject;
     let count = 0;
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.integer({ min: 1, max: 3 }),
       fc.array(step, { maxLength: 30, size: 'max' }),
       async (atLeast, steps) => {

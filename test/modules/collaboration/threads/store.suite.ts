@@ -138,7 +138,7 @@ export function testThreadStore(make: () => Promise<ThreadStoreWorld>): void {
     for (let n = 0; n < 3; n++) for (const id of ['a', 'b', 'c']) await store.send(id, aMessage());
     await store.read('c', 2, 'bob');
     const pages: string[][] = [];
-    for (let after: UnreadCursor | undefined; ; ) {
+    for (let after: UnreadCursor | undefined; ;) {
       const { messages, next } = await store.unread('bob', 3, after);
       pages.push(messages.map(({ thread, number }) => `${thread}.${number}`));
       if (next === undefined) break;

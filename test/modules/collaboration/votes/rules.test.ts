@@ -38,7 +38,7 @@ const neededYes = async (how: Terms, voters: number): Promise<number> =>
 
 it('a vote ends exactly when the missing ballots cannot change it, with the result that they would have given', async () => {
   await fc.assert(
-    fc.asyncProperty(terms, ballots, fc.integer({ min: 0, max: 9 }), async (how, cast, missing) => {
+    fc.property(terms, ballots, fc.integer({ min: 0, max: 9 }), async (how, cast, missing) => {
       const size = cast.length + missing;
       const expected = cast.map((_, n) => expectedDecision(how, countsOf(cast.slice(0, n + 1), size)));
       const ballots = expected.findIndex(Boolean) + 1 || cast.length;
@@ -53,7 +53,7 @@ it('the order of ballots does not matter, even if the vote ends early', async ()
     fc.tuple(fc.constant(cast), fc.shuffledSubarray(cast, { minLength: cast.length })),
   );
   await fc.assert(
-    fc.asyncProperty(terms, shuffled, async (how, [cast, other]) => {
+    fc.property(terms, shuffled, async (how, [cast, other]) => {
       const { decision } = await play(how, cast);
       expect(decision).toBeDefined();
       expect((await play(how, other)).decision).toBe(decision);

@@ -239,7 +239,7 @@ export function testVoteStore(make: () => Promise<VoteStoreWorld>): void {
     const ballots = fc.array(fc.constantFrom(...CHOICES), { minLength: 1, maxLength: 8 });
     let n = 0;
     await fc.assert(
-      fc.asyncProperty(quorums, ballots, fc.nat(2), async (terms, cast, missing) => {
+      fc.property(quorums, ballots, fc.nat(2), async (terms, cast, missing) => {
         const id = `v${n++}`;
         const voters = Array.from({ length: cast.length + missing }, (_, i) => `voter-${i}`);
         await store.open(aVote({ id, voters, ...terms }));

@@ -135,7 +135,7 @@ export async function archiveAll({ client }: World): Promise<number> {
   for (const archive of client.instance.ports.archives!) {
     while (await archive.watchEnds(600_000, 0));
     while (!(await archive.checkMarks()));
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const moved = await archive.moveDue(0);
       count += moved.trees;
       more = moved.more;

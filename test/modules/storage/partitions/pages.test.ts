@@ -15,14 +15,14 @@ function page(list: readonly number[], limit: number, from: number, most: number
   return { items };
 }
 
-it('neither loses nor repeats items', () => {
+it('neither loses nor repeats items', async () => {
   const lists = fc.uniqueArray(fc.nat(300), { maxLength: 120 }).chain((numbers) =>
     fc.record({
       numbers: fc.constant([...numbers].sort((a, b) => a - b)),
       parts: fc.array(fc.nat(3), { minLength: numbers.length, maxLength: numbers.length }),
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       lists,
       fc.integer({ min: 1, max: 7 }),
@@ -30,7 +30,7 @@ it('neither loses nor repeats items', () => {
       ({ numbers, parts }, limit, most) => {
         const partitions = [0, 1, 2, 3].map((partition) => numbers.filter((_, i) => parts[i] === partition));
         const read: number[] = [];
-        for (let from: number | undefined = 0; from !== undefined; ) {
+        for (let from: number | undefined = 0; from !== undefined;) {
           const pages = partitions.map((list) => page(list, limit, from!, most));
           const { items, next, isFull } = mergePages(
             pages,

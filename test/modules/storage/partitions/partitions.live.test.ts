@@ -73,7 +73,7 @@ it('lists the tasks of all partitions in one order, page by page', async () => {
   const ids = await everywhere('nobody', {});
   const { tasks } = w.client.instance.ports;
   const read: string[] = [];
-  for (let from: Parameters<typeof tasks.page>[1] | 'first' = 'first'; from !== undefined; ) {
+  for (let from: Parameters<typeof tasks.page>[1] | 'first' = 'first'; from !== undefined;) {
     const page = await tasks.page({ limit: 3 }, from === 'first' ? undefined : from);
     read.push(...page.tasks.map(({ id }) => id));
     from = page.next;

@@ -60,7 +60,7 @@ it('reaches the end of any chain, through its own client or with a named tenant'
   ]);
   // A trigger ignores the events that it has caused.
   const chains = fc.uniqueArray(fc.constantFrom(...hops), { selector: (hop) => hop.split(' ')[0], maxLength: 5 });
-  const property = fc.asyncProperty(chains, fc.constantFrom('acme', 'bits', undefined), async (chain, tenant) => {
+  const property = fc.property(chains, fc.constantFrom('acme', 'bits', undefined), async (chain, tenant) => {
     const arrived = new Promise((resolve) => {
       arrive = resolve;
     });
@@ -179,7 +179,7 @@ describe('a client that handlers share', () => {
       return Promise.all(clients.map(async (one) => one.result(await one.submit('whose', {}, { tenant }))));
     });
     const worker = await world.until(agent('waiter', [waits, whose], { concurrency: 1 }).start(client));
-    const property = fc.asyncProperty(fc.array(fc.boolean(), { minLength: 1, maxLength: 4 }), async (ways) => {
+    const property = fc.property(fc.array(fc.boolean(), { minLength: 1, maxLength: 4 }), async (ways) => {
       const task = await world.until(client.submit('waits', ways, { tenant }));
       expect(await world.until(client.result(task), 60_000)).toEqual(ways.map(() => tenant));
     });

@@ -51,7 +51,7 @@ it('lists the work of a tenant in several partitions', async () => {
     const store = joinTaskStores([live.store, other.store]);
     await store.completeIndexes(signal);
     const own: string[] = [];
-    for (let n = 0; n < 12; ) {
+    for (let n = 0; n < 12;) {
       const id = spreadId(newRunId(), 2);
       if (partitionOf(id) !== n % 2) continue;
       const tenant = n++ % 3 === 0 ? 'other' : 'acme';

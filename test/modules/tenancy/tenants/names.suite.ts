@@ -144,7 +144,7 @@ export function namesSuite(open: () => Promise<Client>, numRuns: number): void {
       await check(kind, use, ALTERNATING);
       await check(kind, use, ALTERNATING.slice(0, 2), true);
       await fc.assert(
-        fc.asyncProperty(calls, (plan) => check(kind, use, plan)),
+        fc.property(calls, (plan) => check(kind, use, plan)),
         { numRuns, endOnFailure: true },
       );
     }

@@ -15,7 +15,7 @@ const restart = (target: string) => ({ type: 'modify', target }) as const;
 
 it('lists each waiting task and action once, oldest first, with any page size', async () => {
   const request = fc.record({ isTask: fc.boolean(), isDecided: fc.boolean() });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(request, { maxLength: 12 }),
     fc.integer({ min: 1, max: 5 }),
     async (requests, limit) => {

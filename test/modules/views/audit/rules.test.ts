@@ -48,7 +48,7 @@ it('has an invariant for every state', () => {
 
 it('accepts every state that the scripts can reach', async () => {
   await fc.assert(
-    fc.asyncProperty(sequences, async ([seed, steps]) => {
+    fc.property(sequences, async ([seed, steps]) => {
       await playRandom(seed, steps, async (_model, _before, _command, world) => {
         const found = await judgeAll(world);
         if (found.length > 0) throw new Error(JSON.stringify(found));
@@ -60,7 +60,7 @@ it('accepts every state that the scripts can reach', async () => {
 
 it('repairs nothing when there is no drift', async () => {
   await fc.assert(
-    fc.asyncProperty(sequences, async ([seed, steps]) => {
+    fc.property(sequences, async ([seed, steps]) => {
       const { store, model } = await playRandom(seed, steps);
       const before = await model();
       for (const [id, { open }] of before.tasks)

@@ -124,8 +124,8 @@ const anyTask = fc
   .tuple(fc.stringMatching(/^[a-z]{1,30}$/), fc.constantFrom(...TASK_STATES), times, fc.nat(4))
   .map(([key, status, when, attempt]) => aTask(key, status, when as Times, { attempt }));
 
-it('never shows a gap, an overlap or an overlong line, for any timestamps', () => {
-  fc.assert(
+it('never shows a gap, an overlap or an overlong line, for any timestamps', async () => {
+  await fc.assert(
     fc.property(fc.array(anyTask, { maxLength: 8 }), fc.integer({ min: 100, max: 200 }), (tasks, width) => {
       const view = waterfall(tasks, start + 10_000);
       for (const { segments } of view.rows) {

@@ -72,8 +72,8 @@ function modelOf(members: readonly Member[]) {
 
 const counted = ({ tasks, states, cost }: TreeTotals) => ({ tasks, states, cost });
 
-it('lists each stored task once, below its parent, with the totals of its descendants', () => {
-  fc.assert(
+it('lists each stored task once, below its parent, with the totals of its descendants', async () => {
+  await fc.assert(
     fc.property(forests, (members) => {
       const { nodes, total } = assemble(snapshot(members));
       const stored = storedBelow(members, undefined);
@@ -94,8 +94,8 @@ it('lists each stored task once, below its parent, with the totals of its descen
   );
 });
 
-it('accounts for every task when it folds, and lists the requested task and a failure if there is one', () => {
-  fc.assert(
+it('accounts for every task when it folds, and lists the requested task and a failure if there is one', async () => {
+  await fc.assert(
     fc.property(forests, fc.nat(), (members, pick) => {
       const stored = storedBelow(members, undefined);
       fc.pre(stored.length > 0);

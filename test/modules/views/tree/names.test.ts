@@ -28,13 +28,13 @@ it('keeps the top and the end of a long path', () => {
   expect(paths.map(joinPath)).toEqual(['a / b / c / d', 'a / … / d / e', '… / d / e']);
 });
 
-it('gives a failure the same fingerprint with any step name as without one, and keeps the id in the message', () => {
+it('gives a failure the same fingerprint with any step name as without one, and keeps the id in the message', async () => {
   const pieces = fc.constantFrom("'", '"', '`', '\n', ' ', 'page', 'https://a.example/b', 'a@b.example', '/tmp/x');
   const steps = fc.oneof(
     anyText(30),
     fc.array(pieces).map((parts) => parts.join('')),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(steps, fc.constantFrom('dead', 'cancelled'), (step, status) => {
       const outcome = { id, status, attempt: 1, reason: 'timeout', error: { code: 'E', message: "no 'x' in it" } };
       const { message } = failureOfOutcome(outcome, step);

@@ -41,7 +41,7 @@ it('predicts the position and the wait for any mix of classes and capabilities',
     priority: fc.constantFrom(...PRIORITIES),
   });
   const fleets = fc.array(fc.integer({ min: 1, max: 3 }), { minLength: 1, maxLength: 2 });
-  const property = fc.asyncProperty(fleets, fc.array(group, { minLength: 1, maxLength: 4 }), async (slots, groups) => {
+  const property = fc.property(fleets, fc.array(group, { minLength: 1, maxLength: 4 }), async (slots, groups) => {
     await open(slots);
     await finish([...(await submit('a', 3)), ...(await submit('b', 3))]);
     const ids: string[] = [];

@@ -42,7 +42,7 @@ export type Options<Name extends string> = { [N in Name]?: string[] };
 /** `known`: the number of values of each option. Returns the values of the given ones. */
 export function optionsOf<Name extends string>(words: readonly string[], known: Record<Name, number>): Options<Name> {
   const options: Options<Name> = {};
-  for (let i = 0; i < words.length; ) {
+  for (let i = 0; i < words.length;) {
     const name = words[i]!.toUpperCase() as Name;
     const end = i + 1 + known[name];
     if (!Object.hasOwn(known, name) || end > words.length) throw syntaxError(words[i]);

@@ -52,7 +52,7 @@ export class SortedSet {
   /** The number of entries that satisfy `isBefore`, which must hold for a prefix of the set. */
   countWhile(isBefore: (entry: Entry) => boolean): number {
     let count = 0;
-    for (let node = this.#root; node !== undefined; ) {
+    for (let node = this.#root; node !== undefined;) {
       if (isBefore(node)) {
         count += sizeOf(node.left) + 1;
         node = node.right;

@@ -60,7 +60,7 @@ export async function logsOfFailure(
   const partition = partitionOf(task.id);
   const query = { channel: 'logs', id: task.id, partition, since: task.submittedAt } as const;
   let logs: LogLine[] = [];
-  for (let after = 0, more = true; more; ) {
+  for (let after = 0, more = true; more;) {
     const page = await output.read({ ...query, after });
     if (page === 'unknown' || 'goneUntil' in page) break;
     for (const record of page.records) {

@@ -82,7 +82,7 @@ export class HeldWaitlists {
     for (const list of this.#lists) {
       const found: Waitlisted[] = [];
       let bytes = 0;
-      for (let from = 0; from < list.held.length; ) {
+      for (let from = 0; from < list.held.length;) {
         const end = Math.min(from + batchSize, list.size);
         // The message after the batch keeps the managers out while the batch is acknowledged.
         while (list.held.length <= end && list.held.length < list.size && (await this.#take(list)));

@@ -58,9 +58,7 @@ export interface ReservationRequest
 
 /** `blockedBy`: the budget in which other reservations were still in the way when the wait ended. */
 export type ReservationAnswer =
-  | { readonly granted: Amounts }
-  | { readonly stop: BudgetStop }
-  | { readonly blockedBy: string };
+  { readonly granted: Amounts } | { readonly stop: BudgetStop } | { readonly blockedBy: string };
 
 const MAX_RESERVATIONS_READ = 1000;
 /** How long a model call waits for its own task's reservations. Shorter than the 30 s for which a Python agent polls. */

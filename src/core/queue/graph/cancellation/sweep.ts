@@ -4,7 +4,6 @@
 import { batched } from '../../../../base/async/batch.js';
 import { waitForAll } from '../../../../base/async/wait-for-all.js';
 import { errorRecord } from '../../../../base/errors/record.js';
-import { groupBy } from '../../../../base/group-by.js';
 import { splitTaskId } from '../../../../base/names.js';
 import type { Emitter } from '../../../emitter.js';
 import { isFinal, type TaskReason } from '../../../tasks/contract.js';
@@ -116,14 +115,14 @@ export class TreeCanceller {
 
   /** Resolves to the number of descendants that it cancelled for each mark. */
   async #sweepEach(all: readonly Marked[]): Promise<readonly number[]> {
-    const sweeps = [...groupBy(all, ({ root }) => root)].map(([root, ofRoot]) =>
+    const sweeps = [...Map.groupBy(all, ({ root }) => root)].map(([root, ofRoot]) =>
       this.#sweep(
         root,
         ofRoot.map(({ mark }) => mark),
       ),
     );
     const descendants = (await waitForAll(sweeps)).flat().filter((task) => !isNamed(task));
-    const byTop = groupBy(descendants, ({ mark }) => mark.top);
+    const byTop = Map.groupBy(descendants, ({ mark }) => mark.top);
     return all.map(({ mark }) => byTop.get(mark.top)?.length ?? 0);
   }
 

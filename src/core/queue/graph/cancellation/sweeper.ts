@@ -16,7 +16,7 @@ export function treeSweeper(instance: CoreInstance): Service {
 }
 
 export async function sweepTrees({ ports, taskCommands }: CoreInstance, signal?: AbortSignal): Promise<void> {
-  for (let count = BATCH; count === BATCH && !signal?.aborted; ) {
+  for (let count = BATCH; count === BATCH && !signal?.aborted;) {
     const due = await ports.tasks.dueSweeps(BATCH);
     await waitForAll(due.map((each) => taskCommands.trees.finish(each)));
     count = due.length;

@@ -1,9 +1,9 @@
 // Runs in the child process of `muster agent run --watch`, and reports the files that its imports depend on. Reports
-// are synchronous writes to a pipe, so they also arrive from Node's loader thread, and if a syntax error ends the process.
+// are synchronous writes to a pipe, so they also arrive if a syntax error ends the process.
 import { existsSync, realpathSync, statSync, writeSync } from 'node:fs';
-import Module, { type ResolveHook } from 'node:module';
+import { type ResolveHookSync, registerHooks } from 'node:module';
 import { basename, dirname, isAbsolute, join, resolve as resolvePath, sep } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { fileURLToPath } from 'node:url';
 
 /** Each line on this file descriptor is an `ImportReport` as JSON. */
 export const IMPORTS_FD = 4;
@@ -30,40 +30,14 @@ export function manifestOf(file: string): string | undefined {
   return existsSync(manifest) ? manifest : manifestOf(folder);
 }
 
-interface Loader {
-  registerHooks?(hooks: { resolve(specifier: string, context: Context, next: NextSync): Resolved }): void;
-  _resolveFilename(request: string, parent?: { readonly filename?: string | null }, ...rest: unknown[]): string;
-}
-type Context = { readonly parentURL?: string | undefined };
-type Resolved = { readonly url: string };
-type NextSync = (specifier: string, context: Context) => Resolved;
-
 export function reportImports(entry: string): void {
   reportFound(withoutLinks(entry));
-  const loader = Module as unknown as Loader;
-  if (loader.registerHooks !== undefined) {
-    loader.registerHooks({
-      resolve: (specifier, context, next) =>
-        observe(
-          specifier,
-          context.parentURL,
-          () => next(specifier, context),
-          ({ url }) => url,
-        ),
-    });
-    return;
-  }
-  // Before Node 22.15, hooks run in another thread and do not see require().
-  Module.register(pathToFileURL(__filename));
-  const original = loader._resolveFilename;
-  loader._resolveFilename = (request, parent, ...rest) =>
-    observe(request, parent?.filename, () => original.call(loader, request, parent, ...rest), String);
+  registerHooks({ resolve });
 }
 
-/** The hook for `Module.register()`. */
-export const resolve: ResolveHook = async (specifier, context, next) => {
+const resolve: ResolveHookSync = (specifier, context, next) => {
   try {
-    const resolved = await next(specifier, context);
+    const resolved = next(specifier, context);
     reportFound(resolved.url);
     return resolved;
   } catch (error) {
@@ -71,19 +45,6 @@ export const resolve: ResolveHook = async (specifier, context, next) => {
     throw error;
   }
 };
-
-type Location = string | null | undefined;
-
-function observe<T>(specifier: string, parent: Location, next: () => T, locationOf: (resolved: T) => string): T {
-  try {
-    const resolved = next();
-    reportFound(locationOf(resolved));
-    return resolved;
-  } catch (error) {
-    reportMissing(specifier, parent, error);
-    throw error;
-  }
-}
 
 function reportFound(location: string): void {
   const file = pathOf(location);
@@ -97,7 +58,7 @@ function reportManifests(folder: string): void {
 }
 
 /** Reports the files whose creation or change could repair the import. */
-function reportMissing(specifier: string, parent: Location, error: unknown): void {
+function reportMissing(specifier: string, parent: string | undefined, error: unknown): void {
   const importer = pathOf(parent);
   if (importer === undefined || !isUserFile(importer)) return;
   // For a package, only the error names the file.
@@ -120,7 +81,7 @@ function reportMissing(specifier: string, parent: Location, error: unknown): voi
 }
 
 /** Undefined for a built-in module, a package name or another kind of URL. */
-function pathOf(location: Location): string | undefined {
+function pathOf(location: string | undefined): string | undefined {
   if (location?.startsWith('file:///')) return fileURLToPath(location);
   return location && isAbsolute(location) ? location : undefined;
 }

@@ -176,7 +176,7 @@ async function followWorkflow(
   signal: AbortSignal,
 ): Promise<{ readonly workflow: Task; readonly steps: readonly Task[] }> {
   const tasks: Task[] = [];
-  for (let read = 0; ; ) {
+  for (let read = 0; ;) {
     // Read the workflow before its steps, so that no final step is missed.
     const workflow = (await client.task(id))!;
     for (const { number, kind, name = '', agent, task, error } of await client.workflows.steps(id, { after: read })) {

@@ -29,7 +29,7 @@ export async function* historyLines({ ports }: TenantHost, task: string): AsyncG
 }
 
 async function* checkpointsOf(graphs: GraphStore, thread: string): AsyncGenerator<StoredCheckpoint> {
-  for (let after: CheckpointName | undefined, size = PAGE; size === PAGE; ) {
+  for (let after: CheckpointName | undefined, size = PAGE; size === PAGE;) {
     const names = await graphs.list(thread, { after, limit: PAGE });
     [after, size] = [names.at(-1), names.length];
     for (const { namespace, id } of names) {

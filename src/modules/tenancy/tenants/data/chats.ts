@@ -25,7 +25,7 @@ export async function visitChats({ instance, tenant, found }: Visit): Promise<vo
 /** A conversation that changes moves to the start of the list, so the start is read again until it has nothing new. */
 async function idsOf(store: ConversationStore, tenant: string): Promise<Set<string>> {
   const ids = new Set<string>();
-  for (let since = '', size = -1; ids.size > size; ) {
+  for (let since = '', size = -1; ids.size > size;) {
     size = ids.size;
     let newest: string | undefined;
     for await (const { id, updated_at } of listed(store, tenant)) {

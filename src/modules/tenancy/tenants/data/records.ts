@@ -27,7 +27,7 @@ export async function visitEvents(visit: Visit): Promise<void> {
   );
   let count = 0;
   // A bare number, so that trimming does not interrupt the read.
-  for (let [after, size] = ['0', PAGE]; size === PAGE; ) {
+  for (let [after, size] = ['0', PAGE]; size === PAGE;) {
     const entries = (await feed.read(after, PAGE)) as readonly { seq: number; text: string }[];
     [after, size] = [String(entries.at(-1)?.seq), entries.length];
     const events = entries.map(({ text }): Fields => JSON.parse(text));
@@ -71,7 +71,7 @@ export async function visitDecisions({ instance, tenant, owns, data, found }: Vi
   const { journal } = instance.ports;
   await journal.drain();
   let count = 0;
-  for (let [after, size] = ['0-0', PAGE]; size === PAGE; ) {
+  for (let [after, size] = ['0-0', PAGE]; size === PAGE;) {
     const entries = await journal.read({ after, limit: PAGE, filter: { of: 'decisions' } });
     [after, size] = [entries.at(-1)?.id ?? after, entries.length];
     const own = await selected(entries.filter(isDecision), (entry) => owns.decision(entry));

@@ -122,7 +122,7 @@ export class RedisTenantData implements TenantData {
 
   /** For a script that replies how many of the ids it has dealt with. */
   async #untilDone(script: Script, args: readonly Argument[], ids: readonly string[]): Promise<void> {
-    for (let done = 0; done < ids.length; )
+    for (let done = 0; done < ids.length;)
       done += (await this.#space.run(script, [...args, ...ids.slice(done, done + PAGE)])) as number;
   }
 

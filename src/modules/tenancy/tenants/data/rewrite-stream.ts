@@ -37,7 +37,7 @@ async function needsRewrite(redis: Redis, stream: string, replace: Replace): Pro
 
 /** `changes`: pairs of an id and its new value. */
 async function* pages(redis: Redis, stream: string, replace: Replace) {
-  for (let [last, size] = ['0-0', PAGE]; size === PAGE; ) {
+  for (let [last, size] = ['0-0', PAGE]; size === PAGE;) {
     const entries = await withStoreErrors(() => redis.xrange(stream, `(${last}`, '+', 'COUNT', PAGE));
     size = entries.length;
     if (size === 0) return;

@@ -36,8 +36,8 @@ it('halves the threshold after one failure, and needs many successes to raise it
   expect(successes).toBe(25);
 });
 
-it('requires a person for tasks as risky as the failed task, if the bounds allow it', () => {
-  fc.assert(
+it('requires a person for tasks as risky as the failed task, if the bounds allow it', async () => {
+  await fc.assert(
     fc.property(
       fc.double({ min: 0.11, max: 0.5, noNaN: true }),
       fc.double({ min: 0, max: 1, noNaN: true }),
