@@ -31,7 +31,7 @@ beforeAll(async () => {
     const end = () => [near, far].forEach((socket: Socket) => void socket.destroy());
     for (const socket of [near, far]) socket.on('error', end).on('close', end);
     near.pipe(far);
-    far.once('data', (handshake) => near.write(Buffer.concat([handshake, UNREADABLE])));
+    far.once('data', (handshake: Buffer) => near.write(Buffer.concat([handshake, UNREADABLE])));
   });
   for (const listening of [server, front]) await once(listening.listen(0, '127.0.0.1'), 'listening');
 });

@@ -61,10 +61,10 @@ describe('the short form', () => {
 
   it('rejects input with a missing required field or a wrong type', async () => {
     await fc.assert(
-      fc.property(shortForm, (form) => {
+      fc.property(shortForm, fc.gen(), (form, draw) => {
         const valid = validator(schemaOf(asText(form)));
         const good = Object.fromEntries(
-          Object.entries(form).map(([field, [type]]) => [field, fc.sample(values[type]!, { numRuns: 1 })[0]]),
+          Object.entries(form).map(([field, [type]]) => [field, draw(() => values[type]!)]),
         );
         for (const [field, [type, optional]] of Object.entries(form)) {
           const { [field]: _, ...without } = good;

@@ -71,8 +71,9 @@ let renderings: Rendering[] | undefined;
 
 /** Helm renders each sample once for all invariants. */
 function holds(title: string, check: (rendering: Rendering) => void): void {
-  withHelm(title, () => {
-    renderings ??= fc.sample(fc.tuple(values, releaseName), SAMPLES).map(([given, name]) => new Rendering(given, name));
+  withHelm(title, async () => {
+    const samples = await fc.sample(fc.tuple(values, releaseName), { numRuns: SAMPLES });
+    renderings ??= samples.map(([given, name]) => new Rendering(given, name));
     for (const rendering of renderings) {
       try {
         check(rendering);

@@ -149,8 +149,8 @@ class Link<U extends { readonly bytes: Buffer }> {
       socket.on('error', () => this.end());
       socket.on('close', () => this.end());
     }
-    near.on('data', (chunk) => this.#take(splitters['to-server'].push(chunk), 'to-server'));
-    far.on('data', (chunk) => this.#take(splitters['to-client'].push(chunk), 'to-client'));
+    near.on('data', (chunk: Buffer) => this.#take(splitters['to-server'].push(chunk), 'to-server'));
+    far.on('data', (chunk: Buffer) => this.#take(splitters['to-client'].push(chunk), 'to-client'));
   }
 
   #take(units: readonly U[], way: Way): void {

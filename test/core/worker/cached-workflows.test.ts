@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import fc from 'fast-check';
 import { agent, capability, type Flow, type SubmitOptions, workflow } from 'muster';
 import { TASK } from '../../../src/core/policies/keys.js';
+import { draws } from '../../support/draws.js';
 import { dataOf, loseKeys } from '../../support/embedded.js';
 import { caseCount, sampleOf } from '../../support/seeds.js';
 import { DAY, delay, offer, outcome, result, stopAgents, useManualWorld, world } from './manual-workflows.js';
@@ -68,8 +69,8 @@ const plan = fc.record({
   options: fc.constantFrom<SubmitOptions>({}, { locks: ['repo:main'] }, { limits: ['wide'] }, { timeoutMs: 5000 }),
 });
 
-it.each(fc.sample(plan, caseCount(10)))('ends arrive once and in order, plan %#', async (given) => {
-  const { branches, choices, disturbances, options } = given;
+it.each(draws(plan, caseCount(10)))('ends arrive once and in order, plan %#', async (draw) => {
+  const { branches, choices, disturbances, options } = await draw();
   const startedAt = world.clock.now();
   const open = new Map<string, Kind>();
   const effects: string[] = [];

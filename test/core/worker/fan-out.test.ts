@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { agent, capability, type Flow, workflow } from 'muster';
 import { TASK } from '../../../src/core/policies/keys.js';
 import type { LockOptions } from '../../../src/core/policies/locks/client.js';
+import { draws } from '../../support/draws.js';
 import { dataOf, editScripts, loseKeys, loseNotices } from '../../support/embedded.js';
 import { caseCount } from '../../support/seeds.js';
 import { delay, final, offer, result, stopAgents, useManualWorld, world } from './manual-workflows.js';
@@ -49,7 +50,8 @@ const plan = fc.record({
 });
 
 describe.each(Object.keys(FAULTS))('with %s', (fault) => {
-  it.each(fc.sample(plan, caseCount(9)))('ends arrive once and in order, plan %#', async ({ branches, restartAt }) => {
+  it.each(draws(plan, caseCount(9)))('ends arrive once and in order, plan %#', async (draw) => {
+    const { branches, restartAt } = await draw();
     const ran: string[] = [];
     const endedAt = new Map<string, number>();
     const act = async (name: string, ms: number): Promise<void> => {
@@ -118,49 +120,47 @@ const queuedPlan = fc.record({
 });
 
 describe.each(Object.keys(LOCK_FAULTS))('among many locks and votes, with %s', (fault) => {
-  it.each(fc.sample(queuedPlan, caseCount(5)))(
-    'ends arrive once and in order, plan %#',
-    async ({ waits, restartAt }) => {
-      const startedAt = world.clock.now();
-      const wide = workflow('wide', async (_, flow) => {
-        const received: number[] = [];
-        const follow = async ({ kind, ms }: (typeof waits)[number], n: number): Promise<void> => {
-          if (kind === 'lock') await flow.context.lock(`account:${n}`, () => received.push(ms));
-          else if (kind === 'sleep') received.push(await flow.sleep(`${n}`, new Date(startedAt + ms)).then(() => ms));
-          else {
-            const vote = await flow.vote(`${n}`, 'Merge?', { voters: ['ann'], timeoutMs: 1000 + ms });
-            received.push(Date.parse(vote.ended_at!) - startedAt);
-          }
-          await flow.sleep(`after ${n}`, 100);
-        };
-        await Promise.all(waits.map(follow));
-        return received;
-      });
-      const releases: Promise<void>[] = [];
-      for (const [n, { kind, ms }] of waits.entries()) {
-        if (kind !== 'lock') continue;
-        const held = await world.until(world.client.locks.acquire(`account:${n}`));
-        releases.push(
-          delay(startedAt + ms - world.clock.now())
-            .then(LOCK_FAULTS[fault])
-            .then(() => held.release()),
-        );
-      }
-      await offer(wide);
-      const { id } = await world.client.submit('wide', {});
-      await world.advance(restartAt);
-      await stopAgents();
-      await world.advance(2000);
-      await offer(wide);
-      const received = (await result(id)) as number[];
-      await Promise.all(releases);
+  it.each(draws(queuedPlan, caseCount(5)))('ends arrive once and in order, plan %#', async (draw) => {
+    const { waits, restartAt } = await draw();
+    const startedAt = world.clock.now();
+    const wide = workflow('wide', async (_, flow) => {
+      const received: number[] = [];
+      const follow = async ({ kind, ms }: (typeof waits)[number], n: number): Promise<void> => {
+        if (kind === 'lock') await flow.context.lock(`account:${n}`, () => received.push(ms));
+        else if (kind === 'sleep') received.push(await flow.sleep(`${n}`, new Date(startedAt + ms)).then(() => ms));
+        else {
+          const vote = await flow.vote(`${n}`, 'Merge?', { voters: ['ann'], timeoutMs: 1000 + ms });
+          received.push(Date.parse(vote.ended_at!) - startedAt);
+        }
+        await flow.sleep(`after ${n}`, 100);
+      };
+      await Promise.all(waits.map(follow));
+      return received;
+    });
+    const releases: Promise<void>[] = [];
+    for (const [n, { kind, ms }] of waits.entries()) {
+      if (kind !== 'lock') continue;
+      const held = await world.until(world.client.locks.acquire(`account:${n}`));
+      releases.push(
+        delay(startedAt + ms - world.clock.now())
+          .then(LOCK_FAULTS[fault])
+          .then(() => held.release()),
+      );
+    }
+    await offer(wide);
+    const { id } = await world.client.submit('wide', {});
+    await world.advance(restartAt);
+    await stopAgents();
+    await world.advance(2000);
+    await offer(wide);
+    const received = (await result(id)) as number[];
+    await Promise.all(releases);
 
-      expect(received).toEqual(received.toSorted((a, b) => a - b));
-      expect(received).toHaveLength(waits.length);
-      expect(world.clock.now() - startedAt).toBeLessThan(40_000);
-      expect(await world.client.locks.list()).toEqual([]);
-    },
-  );
+    expect(received).toEqual(received.toSorted((a, b) => a - b));
+    expect(received).toHaveLength(waits.length);
+    expect(world.clock.now() - startedAt).toBeLessThan(40_000);
+    expect(await world.client.locks.list()).toEqual([]);
+  });
 });
 
 it.each<[string, () => LockOptions, string]>([

@@ -5,6 +5,7 @@ import { type Flow, workflow } from 'muster';
 import type { LockOptions } from '../../../src/core/policies/locks/client.js';
 import type { HeldLock } from '../../../src/core/policies/locks/keeper.js';
 import { RECOVERY } from '../../../src/core/policies/locks/keys.js';
+import { draws } from '../../support/draws.js';
 import { dataOf, loseNotices } from '../../support/embedded.js';
 import { EXPIRED_MS } from '../../support/script-constants.js';
 import { caseCount } from '../../support/seeds.js';
@@ -47,9 +48,10 @@ const plan = fc.array(
 );
 
 describe.each(Object.keys(LOSSES))('with %s', (fault) => {
-  it.each(fc.sample(fc.record({ sections: plan }), caseCount(10)))(
+  it.each(draws(fc.record({ sections: plan }), caseCount(10)))(
     'only the steps under held locks run, plan %#',
-    async ({ sections }) => {
+    async (draw) => {
+      const { sections } = await draw();
       const startedAt = world.clock.now();
       const ran: number[] = [];
       const wide = workflow('wide', (_, flow) =>

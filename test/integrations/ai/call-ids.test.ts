@@ -14,7 +14,8 @@ const conversation = fc.array(fc.subarray(['call_0', 'call_1'], { minLength: 1 }
 
 it('each call has its own id, which is the same in a replay, and that of the provider at its first use', async () => {
   let programs = 0;
-  const property = fc.property(conversation, conversation, async (...conversations) => {
+  const property = fc.property(conversation, conversation, async (first, second) => {
+    const conversations = [first, second];
     const paid: number[] = [];
     const ids = new Map<number, Set<string>>();
     let orders = 0;

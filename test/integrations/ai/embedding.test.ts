@@ -53,7 +53,7 @@ it('a retry with other requests, in any order, buys only the new ones and mixes 
     expect(bodies).toHaveLength(second.length);
     expect((await fleet.client.task(task.id))?.cost?.tokens).toBe(1000 * second.flatMap(({ values }) => values).length);
   });
-  await (await fc.assert(property, { numRuns: caseCount(15) })).finally(() => indexer.stop());
+  await fc.assert(property, { numRuns: caseCount(15) }).finally(() => indexer.stop());
 });
 
 it('a workflow buys its batches once, through a rate limit and a retry of the enclosing step', async () => {

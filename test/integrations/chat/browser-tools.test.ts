@@ -123,7 +123,7 @@ it('runs each call once, in any order of tools', async () => {
     expect(told).toEqual(calls.flatMap(({ name, call }) => (name === 'seat' ? call : [])));
     expect(await client.tasks()).toHaveLength(1);
   });
-  await fc.assert(property.afterEach(closeAll), { numRuns: caseCount(8), endOnFailure: true });
+  await fc.assert(property, { plugins: [fc.afterEach(closeAll)], numRuns: caseCount(8), endOnFailure: true });
 });
 
 it('waits without an agent, through a deployment and a reload', async () => {

@@ -10,5 +10,5 @@ void connect({ settings }).then(async (client) => {
     .agent()
     .start(client);
   process.send!('ready');
-  process.disconnect();
+  process.disconnect!();
 });

@@ -7,6 +7,7 @@ import { httpAgentsOf } from '../../../src/interfaces/http-agents/agents.js';
 import { type TurnResponse, turnFields } from '../../../src/interfaces/http-agents/steps/contract.js';
 import { takeTurn } from '../../../src/interfaces/http-agents/steps/turn.js';
 import { delay, useManualWorld, world } from '../../core/worker/manual-workflows.js';
+import { draws } from '../../support/draws.js';
 import { caseCount, sampleOf } from '../../support/seeds.js';
 
 useManualWorld();
@@ -83,7 +84,8 @@ const wide = fc.array(fc.array(operation, { minLength: 1, maxLength: 2 }), { min
 const fault = fc.constantFrom<Fault>('none', 'none', 'none', 'lost response', 'abandoned turn', 'slow agent');
 const plan = fc.record({ branches: wide, faults: fc.array(fault, { minLength: 80, maxLength: 80 }) });
 
-it.each(fc.sample(plan, caseCount(6)))('ends arrive once and in order, plan %#', async ({ branches, faults }) => {
+it.each(draws(plan, caseCount(6)))('ends arrive once and in order, plan %#', async (draw) => {
+  const { branches, faults } = await draw();
   const ends = await world.until(run(branches, faults));
   const times = ends.map(({ at }) => at);
   expect(times).toEqual(times.toSorted((a, b) => a - b));
@@ -91,7 +93,7 @@ it.each(fc.sample(plan, caseCount(6)))('ends arrive once and in order, plan %#',
 });
 
 it('an end arrives without waiting for a poll', async () => {
-  const ends = await world.until(run((await fc.sample(wide, 1))[0]!));
+  const ends = await world.until(run((await fc.sample(wide, { numRuns: 1 }))[0]!));
   expect(ends.filter(({ at, receivedAt }) => receivedAt !== at)).toEqual([]);
 });
 

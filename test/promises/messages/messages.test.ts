@@ -36,10 +36,10 @@ describe.each(sampleOf(Object.entries(RECEIVERS)))('a receiver in %s', (_, open)
     await deployed.close();
   });
 
-  const draw = (maxFailures: number): Message[] =>
-    fc
-      .sample(fc.record({ ms: fc.nat(60), failures: fc.nat(maxFailures) }), COUNT)
-      .map((drawn) => ({ ...drawn, n: next++ }));
+  async function draw(maxFailures: number): Promise<Message[]> {
+    const drawn = await fc.sample(fc.record({ ms: fc.nat(60), failures: fc.nat(maxFailures) }), { numRuns: COUNT });
+    return drawn.map((one) => ({ ...one, n: next++ }));
+  }
   const numbers = (messages: readonly Message[]): number[] => messages.map(({ n }) => n);
   const did = (kind: Kind, step: 'began' | 'done', messages: readonly Message[]): number[] =>
     receiver
@@ -66,7 +66,7 @@ describe.each(sampleOf(Object.entries(RECEIVERS)))('a receiver in %s', (_, open)
 
   /** Resolves once both subscriptions and the responder are in the middle of a handler. */
   async function begin() {
-    const events = draw(0).map((one, i) => (i === 0 ? { ...one, ms: 1500 } : one));
+    const events = (await draw(0)).map((one, i) => (i === 0 ? { ...one, ms: 1500 } : one));
     const answer = ask(events[0]!);
     await publish(events);
     for (const kind of ['parallel', 'ordered', 'request'] as const)
@@ -78,7 +78,7 @@ describe.each(sampleOf(Object.entries(RECEIVERS)))('a receiver in %s', (_, open)
   }
 
   it('retries failing handlers, and the events that always fail are dead letters', async () => {
-    const messages = draw(MAX_ATTEMPTS);
+    const messages = await draw(MAX_ATTEMPTS);
     const passes = ({ failures }: Message): boolean => failures < MAX_ATTEMPTS;
     const answers = Promise.all(messages.map((one) => ask(one, { retry: { base_ms: 50 } })));
     await Promise.all([publish(messages), broadcast(messages)]);
@@ -100,7 +100,7 @@ describe.each(sampleOf(Object.entries(RECEIVERS)))('a receiver in %s', (_, open)
 
   it('loses nothing to a cut connection', async () => {
     const { events, answer } = await begin();
-    const broadcasts = draw(0);
+    const broadcasts = await draw(0);
     receiver.network.refuse(true);
     receiver.network.cut();
     await broadcast(broadcasts);
@@ -114,7 +114,7 @@ describe.each(sampleOf(Object.entries(RECEIVERS)))('a receiver in %s', (_, open)
   it('loses nothing to a deployment', async () => {
     const { events, answer } = await begin();
     const stopped = stop();
-    const later = draw(0).slice(0, 1);
+    const later = (await draw(0)).slice(0, 1);
     await stopped;
     const waiting = ask(later[0]!);
     stop = await receiver.start();

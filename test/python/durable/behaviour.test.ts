@@ -366,7 +366,7 @@ describe.each(['Python', 'TypeScript'] as const)('in %s', (language) => {
   });
 
   it('generated workflows give the result of one run, and every replay sees the same order', async () => {
-    const programs = generatePrograms(16);
+    const programs = await generatePrograms(16);
     const flows = await Promise.all(programs.map((program) => start(program)));
     const results = Promise.all(flows.map(result));
     await stage.disturb(flows, results, 3);

@@ -58,7 +58,7 @@ export const codeOf = (body: Program): Program => ({ op: 'catch', of: [body] });
 export const counters: Program = { op: 'counters', name: 'counters' };
 
 /** Programs whose result does not depend on timing. Their races are decided by logical time alone. */
-export function generatePrograms(count: number): Program[] {
+export async function generatePrograms(count: number): Promise<Program[]> {
   const { program } = fc.letrec<{ program: Program }>((tie) => {
     const some = fc.array(tie('program'), { minLength: 2, maxLength: 3 });
     return {
@@ -81,19 +81,20 @@ export function generatePrograms(count: number): Program[] {
       ),
     };
   });
-  return fc.sample(fc.tuple(program, program), count).map((parts) => named(seq(...parts), 's'));
+  const pairs = await fc.sample(fc.tuple(program, program), { numRuns: count });
+  return pairs.map((parts) => named(seq(...parts), 's'));
 }
 
 /**
  * Programs whose branches compete for locks. Locks nest in one order, so there is no deadlock. With `races`, a timer
  * cancels sections that hold or await a lock. `prefix` makes the names of the locks unique.
  */
-export function generateLockPrograms(count: number, prefix: string, races: boolean): Program[] {
+export function generateLockPrograms(count: number, prefix: string, races: boolean): Promise<Program[]> {
   const leaf = fc.oneof(
     fc.record({ typed: fc.nat(99), ms: fc.constantFrom(0, 40) }).map((options) => step('', options)),
     fc.constantFrom(task(''), sleep('', 30), attempt(step('', { fails: 99 }), step(''))),
   );
-  const sample = (number: number): Program => {
+  const sample = async (number: number): Promise<Program> => {
     const sections = (locks: readonly string[]): fc.Arbitrary<Program> => {
       const [outer, ...inner] = locks;
       if (outer === undefined) return leaf;
@@ -110,10 +111,13 @@ export function generateLockPrograms(count: number, prefix: string, races: boole
       return fc.oneof({ weight: 4, arbitrary: section }, sections(inner), failed, ...(races ? [lost] : []));
     };
     const branches = fc.array(sections(['a', 'b']), { minLength: 3, maxLength: 4 });
-    const [before, after] = fc.sample(branches, { numRuns: 2, seed: (fc.readConfigureGlobal().seed ?? 0) + number });
+    const [before, after] = await fc.sample(branches, {
+      numRuns: 2,
+      seed: (fc.readConfigureGlobal().seed ?? 0) + number,
+    });
     return named(seq(all(...before!), all(sleep('', 1100), ...after!), counters), 's');
   };
-  return Array.from({ length: count }, (_, number) => sample(number));
+  return Array.fromAsync({ length: count }, (_, number) => sample(number));
 }
 
 const named = (program: Program, name: string): Program =>

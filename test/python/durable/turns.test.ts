@@ -170,8 +170,8 @@ it.each(sampleOf(['asyncio', 'uvloop']))(
   async (loop) => {
     const env = { LOOP: loop };
     await stage.restart(env);
-    const flows = generateLockPrograms(5, `${loop}-flow`, true);
-    const handlers = generateLockPrograms(2, `${loop}-handler`, false);
+    const flows = await generateLockPrograms(5, `${loop}-flow`, true);
+    const handlers = await generateLockPrograms(2, `${loop}-handler`, false);
     const expected = await Promise.all([...flows, ...handlers].map(async (each) => result(await start(each, 'plain'))));
     const tasks = await Promise.all([
       ...flows.map((each) => start(each)),

@@ -24,7 +24,7 @@ it('gives the same results for random calls', async () => {
   const redis = redisRelayStore(await connect('relays'), keys);
   const memory = newStores().relays;
   try {
-    for (const one of await fc.sample(call, 200)) expect(await one(redis)).toEqual(await one(memory));
+    for (const one of await fc.sample(call, { numRuns: 200 })) expect(await one(redis)).toEqual(await one(memory));
   } finally {
     await close();
   }

@@ -35,7 +35,7 @@ it('gives the same results for random calls', async () => {
   const { keys, connect, close } = await liveTasks();
   const stores = [new RedisSubscriptionStore(await connect('subscriptions'), keys), newStores().subscriptions];
   try {
-    for (const one of await fc.sample(call, 300)) {
+    for (const one of await fc.sample(call, { numRuns: 300 })) {
       const [redis, memory] = await Promise.all(stores.map(async (store) => [await one(store), await store.list()]));
       expect(redis).toEqual(memory);
     }

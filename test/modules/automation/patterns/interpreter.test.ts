@@ -168,7 +168,7 @@ async function compare(seed: number): Promise<string> {
 }
 
 it('runs generated patterns as the interpreter does', async () => {
-  const seeds = [...new Set(await fc.sample(fc.noBias(fc.nat()), caseCount(300)))];
+  const seeds = [...new Set(await fc.sample(fc.noBias(fc.nat()), { numRuns: caseCount(300) }))];
   const statuses: string[] = [];
   for (let at = 0; at < seeds.length; at += 10)
     statuses.push(...(await Promise.all(seeds.slice(at, at + 10).map(compare))));

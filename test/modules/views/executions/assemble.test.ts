@@ -101,12 +101,12 @@ const anySnapshot = fc
     };
   });
 
-const check = (test: (snapshot: Snapshot) => void): void =>
+const check = (test: (snapshot: Snapshot) => void): Promise<void> =>
   fc.assert(fc.property(anySnapshot, test), { numRuns: caseCount(400) });
 const usdOf = (nodes: readonly ExecutionNode[]): number => nodes.reduce((sum, { cost }) => sum + (cost?.usd ?? 0), 0);
 
-it('lists every task once, and every node directly below its parent or a sibling', () => {
-  check((snapshot) => {
+it('lists every task once, and every node directly below its parent or a sibling', async () => {
+  await check((snapshot) => {
     const assembled = assemble(snapshot);
     const { nodes } = execution.parse({ root: 'r', name: 'r', state: 'running', labels: {}, ...assembled });
     expect(new Set(nodes.map(({ id }) => id)).size).toBe(nodes.length);
@@ -120,8 +120,8 @@ it('lists every task once, and every node directly below its parent or a sibling
   });
 });
 
-it('gives each node ordered, disjoint segments within the execution', () => {
-  check((snapshot) => {
+it('gives each node ordered, disjoint segments within the execution', async () => {
+  await check((snapshot) => {
     const { nodes, total } = assemble(snapshot);
     const running = new Set<number>();
     for (const { state, segments } of nodes) {
@@ -135,8 +135,8 @@ it('gives each node ordered, disjoint segments within the execution', () => {
   });
 });
 
-it('divides the cost of the tree among the listed and the omitted nodes', () => {
-  check((snapshot) => {
+it('divides the cost of the tree among the listed and the omitted nodes', async () => {
+  await check((snapshot) => {
     const charged = snapshot.taskCosts.reduce((sum, { used }) => sum + used.usd!, 0);
     for (const limit of [1000, 3]) {
       const { nodes, omitted, total } = assemble(snapshot, { limit });
@@ -145,8 +145,8 @@ it('divides the cost of the tree among the listed and the omitted nodes', () => 
   });
 });
 
-it('keeps the requested task, a failure and their ancestors when it omits nodes', () => {
-  check((snapshot) => {
+it('keeps the requested task, a failure and their ancestors when it omits nodes', async () => {
+  await check((snapshot) => {
     const all = assemble(snapshot).nodes;
     const wanted = snapshot.tasks.at(-1)!.id;
     const depth = assemble(snapshot, { wanted, limit: 1 }).nodes.length;
