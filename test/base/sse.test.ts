@@ -12,7 +12,7 @@ it('sends keep-alives while the source is silent, and stops the source when the 
     await once(closed, 'abort');
     hasStopped = true;
   });
-  const reader = toWebStream(body).pipeThrough(new TextDecoderStream()).getReader();
+  const reader = new Response(toWebStream(body)).body!.pipeThrough(new TextDecoderStream()).getReader();
   expect((await reader.read()).value).toBe('first');
   for (let i = 0; i < 10; i++) {
     await turn();

@@ -496,7 +496,7 @@ function randomVerdict(chance: Chance, model: TaskModel, id: string): Settlement
     }
     return {
       do: 'suspend',
-      ...maybe(chance, 'cached', true, 0.4),
+      ...maybe(chance, 'cached', true as const, 0.4),
       for: waiting.length > 0 && chance.hit(0.8) ? [chance.one(waiting).task.id, ...targets.slice(1)] : targets,
       any: chance.hit(0.4),
       ...maybe(chance, 'keepsLocks', true, 0.5),

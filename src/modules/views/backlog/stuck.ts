@@ -29,7 +29,8 @@ const MAX_IDS = 50;
 export const waitText = (tasks: number, { backlog }: Pick<Work, 'backlog'>): string =>
   `${backlog.isApproximate ? 'about ' : ''}${count(tasks, 'task')} ${tasks === 1 ? 'is' : 'are'} waiting`;
 
-type Waits = readonly [Wait, ...Wait[]];
+/** Never empty. */
+type Waits = readonly Wait[];
 type Filter = NonNullable<Need['filter']>;
 
 export function stuckNeeds(work: Work): Need[] {
@@ -37,8 +38,8 @@ export function stuckNeeds(work: Work): Need[] {
   const waiting = [...Map.groupBy(queued, ({ capability }) => capability)].flatMap(([capability, waits]) => {
     const offering = work.agents.filter(({ capabilities }) => capabilities.some(({ name }) => name === capability));
     const online = offering.filter(({ status }) => status !== 'offline');
-    if (online.length === 0) return unoffered(waits as Waits, offering, work);
-    const needs = ([...Map.groupBy(waits, ({ route }) => route).values()] as Waits[]).flatMap(
+    if (online.length === 0) return unoffered(waits, offering, work);
+    const needs = [...Map.groupBy(waits, ({ route }) => route).values()].flatMap(
       (same) => untagged(same, online, work) ?? unavailable(same, online, work) ?? stalled(same, online, work) ?? [],
     );
     return withoutIncluded(needs, work);
@@ -53,7 +54,7 @@ const statesOf = (waits: readonly Wait[]): string[] =>
 
 /** The fields that count and select the tasks of a capability. */
 function ofCapability(waits: Waits) {
-  const [{ capability }] = waits;
+  const { capability } = waits[0]!;
   const oldest = waits.reduce((first, wait) => (wait.since < first.since ? wait : first));
   const filter = { capability: [capability], state: statesOf(waits) };
   return { count: queuedIn(waits), since: isoTime(oldest.since), capability, task: oldest.first, filter };
@@ -61,7 +62,7 @@ function ofCapability(waits: Waits) {
 
 /** Likewise for one route. */
 function ofRoute(waits: Waits) {
-  const [{ agent, release, isDrawn, tags }] = waits;
+  const { agent, release, isDrawn, tags } = waits[0]!;
   const { filter, ...fields } = ofCapability(waits);
   return {
     ...fields,
@@ -120,7 +121,7 @@ function flagsOf(filter: Filter): string {
 const cancelCommand = (filter: Filter): string => `muster task cancel ${flagsOf(filter)} --dry-run`;
 
 function unoffered(waits: Waits, offline: readonly AgentRecord[], work: Work): Need {
-  const [{ capability }] = waits;
+  const { capability } = waits[0]!;
   const need = { kind: 'no_agent', ...withSelected(ofCapability(waits), work) } as const;
   const waiting = waitText(need.count, work);
   if (offline.length > 0) {
@@ -142,7 +143,7 @@ function unoffered(waits: Waits, offline: readonly AgentRecord[], work: Work): N
 }
 
 function untagged(waits: Waits, online: readonly AgentRecord[], work: Work): Need | undefined {
-  const [{ capability, release, tags: written = '' }] = waits;
+  const { capability, release, tags: written = '' } = waits[0]!;
   const requires = readTags(written);
   const offering = online.filter((agent) => release === undefined || agent.release === release);
   if (offering.length === 0 || offering.some(({ tags }) => requires.every((tag) => tags.includes(tag))))
@@ -164,7 +165,7 @@ function untagged(waits: Waits, online: readonly AgentRecord[], work: Work): Nee
 const isIdleFor = (ms: number, { idleMs, cause }: Wait): boolean => !isGated(cause) && idleMs >= ms;
 
 function unavailable(waits: Waits, online: readonly AgentRecord[], work: Work): Need | undefined {
-  const [{ capability, agent, cause }] = waits;
+  const { capability, agent, cause } = waits[0]!;
   if (cause.accepting.length > 0 || !waits.some((wait) => isIdleFor(UNAVAILABLE_MS, wait))) return undefined;
   const [drained] = cause.draining;
   const isAbsent = drained === undefined && agent !== undefined && !online.some((record) => isProcessOf(record, agent));

@@ -59,7 +59,7 @@ export class Month {
   async run(seed: number, days: number): Promise<void> {
     for (const service of ['price', 'mail'] as const) await this.deploy(service);
     for (const [n, { service, event, approvals }] of (
-      await fc.sample(day, { seed, numRuns: days, plugins: [fc.unbiased()] })
+      await fc.sample(fc.noBias(day), { seed, numRuns: days })
     ).entries()) {
       await this[event](service);
       await this.#submitWork();
