@@ -23,7 +23,7 @@ async function buildAndVerify(project) {
   const python = join(project, 'venv/bin/python');
   const pip = [python, '-m', 'pip', '--quiet', '--disable-pip-version-check'];
   step('Building the tarball', root, 'npm', 'pack', '--silent', '--pack-destination', OUTPUT);
-  step('Creating a Python environment', project, await systemPython(), '-m', 'venv', 'venv');
+  step('Creating a Python environment', project, systemPython().program, '-m', 'venv', 'venv');
   step('Building the wheel', OUTPUT, ...pip, 'wheel', '--no-deps', join(root, 'clients/python'));
 
   const tarball = `muster-${version}.tgz`;

@@ -9,31 +9,32 @@ const { fail, root, run, say } = require('./prepare.cjs');
 
 const PACKAGE = join(root, 'clients/python');
 const ENVIRONMENTS = join(root, '.muster/python');
-/** Debian ships ensurepip, which `python -m venv` needs, in a separate package. */
-const CHECK = 'import sys, ensurepip; assert sys.version_info >= (3, 11)';
+const REQUIRED = '3.15';
+/** Prints the version. Some distributions ship ensurepip, which `python -m venv` needs, in a separate package. */
+const CHECK = `import sys, ensurepip
+assert sys.version_info >= (${REQUIRED.replace('.', ', ')})
+print(sys.version.split()[0])`;
 
-/** Resolves to the path of the interpreter. A change to pyproject.toml leads to a new environment. */
+/** Resolves to the path of the interpreter. A change to pyproject.toml or Python's version leads to a new environment. */
 async function findPython(group = 'test') {
   if (process.env.MUSTER_TEST_PYTHON) return process.env.MUSTER_TEST_PYTHON;
+  const { program, version } = systemPython();
   const digest = createHash('sha256')
     .update(readFileSync(join(PACKAGE, 'pyproject.toml')))
     .digest('hex');
-  const link = join(ENVIRONMENTS, `${group}-${digest.slice(0, 8)}`);
+  const link = join(ENVIRONMENTS, `${group}-${version}-${digest.slice(0, 8)}`);
   const python = join(link, 'bin/python');
-  if (!existsSync(python)) createEnvironment(await systemPython(), group, link);
+  if (!existsSync(python)) createEnvironment(program, group, link);
   return python;
 }
 
-async function systemPython() {
-  const find = () => ['python3', '/usr/bin/python3'].find((python) => spawnSync(python, ['-c', CHECK]).status === 0);
-  if (find() === undefined) {
-    const { installPackages, mayInstall } = require('../../dist/interfaces/local/install.js');
-    if (mayInstall()) await installPackages(['python3-venv'], { log: say });
+function systemPython() {
+  for (const program of ['python3', `python${REQUIRED}`]) {
+    const { status, stdout } = spawnSync(program, ['-c', CHECK], { encoding: 'utf8' });
+    if (status === 0) return { program, version: stdout.trim() };
   }
-  const python = find();
-  if (python !== undefined) return python;
   throw new Error(
-    'No Python 3.11 or newer with the venv module was found. Next: install it, or set MUSTER_TEST_PYTHON.',
+    `No Python ${REQUIRED} or newer with the venv module was found. Next: install it, or set MUSTER_TEST_PYTHON.`,
   );
 }
 
@@ -45,8 +46,6 @@ function createEnvironment(system, group, link) {
   const install = [join(folder, 'bin/python'), '-m', 'pip', 'install', '--quiet', '--disable-pip-version-check'];
   const commands = [
     [system, '-m', 'venv', folder],
-    // The first version that reads dependency groups.
-    [...install, 'pip>=25.1'],
     [...install, '--editable', '.', '--group', group],
   ];
   for (const [program, ...args] of commands) {
