@@ -9,12 +9,12 @@ steps:
       steps:
         write:
           task: write
-          input: { topic: "${input.topic}", remarks: "${steps.review.remarks}" }
+          input: { topic: '${input.topic}', remarks: '${steps.review.remarks}' }
         review:
           task: review
-          input: { text: "${steps.write}" }
+          input: { text: '${steps.write}' }
   release:
     when: ${steps.draft.is_met}
     task: release
-    input: { text: "${steps.draft.write}" }
+    input: { text: '${steps.draft.write}' }
 output: ${steps.release ?? steps.draft.review.remarks}

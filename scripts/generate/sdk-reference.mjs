@@ -2,8 +2,8 @@
 // that have no description. test/contracts/sdk.test.ts compares the pages, and writes them for `npm run generate`.
 // TypeDoc and API Extractor need the compiler API of TypeScript 6, so this uses the API of the project's own compiler.
 import { fileURLToPath } from 'node:url';
-import { SyntaxKind } from 'typescript/unstable/ast';
-import { API, ModifierFlags, SymbolFlags, TypeFlags } from 'typescript/unstable/sync';
+import { SyntaxKind } from 'typescript/ast';
+import { API, ModifierFlags, SymbolFlags, TypeFlags } from 'typescript/sync';
 
 /** Page, title, entry points, and their guide. A type that is not exported is on the first page that uses it. */
 const PAGES = [
@@ -37,7 +37,7 @@ const CONSTRUCTED = /Error$|^(Manual\w+|MemoryWorld|Chance|MusterSaver)$/;
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const api = new API({ cwd: root });
-const [{ checker, program }] = api.updateSnapshot({ openProject: `${root}tsconfig.build.json` }).getProjects();
+const [{ checker, program }] = api.createSnapshot({ openProjects: [`${root}tsconfig.build.json`] }).getProjects();
 const { paths } = api.parseConfigFile(`${root}tsconfig.json`).options;
 
 // ---------------------------------------------------------------- reading the declarations

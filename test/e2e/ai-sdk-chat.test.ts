@@ -16,7 +16,7 @@ afterAll(() => rmSync(project, { recursive: true, force: true }));
 /** False if no registry is reachable. */
 function install(): boolean {
   writeFileSync(join(project, 'package.json'), '{"private": true}');
-  const words = ['install', '--prefer-offline', '--no-audit', '--no-fund', 'ai@7.1.5'];
+  const words = ['install', '--prefer-offline', '--no-audit', '--no-fund', 'ai@7.1.27'];
   const { status, stderr } = spawnSync('npm', words, { cwd: project, encoding: 'utf8' });
   if (status !== 0 && !/ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ETIMEDOUT|ENETUNREACH/.test(stderr)) throw new Error(stderr);
   return status === 0;

@@ -1,6 +1,6 @@
 // Prints the types that the package's entry points export, and all types that these refer to, as a TypeGraph (changes.ts).
 import { fileURLToPath } from 'node:url';
-import { API, ModifierFlags, SignatureKind, SymbolFlags, TypeFlags } from 'typescript/unstable/sync';
+import { API, ModifierFlags, SignatureKind, SymbolFlags, TypeFlags } from 'typescript/sync';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 /** The internals that `client.instance`, MemoryWorld and the simulator expose. Their members are not public. */
@@ -13,7 +13,7 @@ const CONSTRUCTED = /Error$|^(ManualClock|MemoryWorld|Chance|MusterSaver)$/;
 const HANDLES = /^(Context|Flow|Capability|Offer|Workflow|AgentDefinition)$/;
 
 const api = new API({ cwd: root });
-const [{ checker, program }] = api.updateSnapshot({ openProject: `${root}tsconfig.build.json` }).getProjects();
+const [{ checker, program }] = api.createSnapshot({ openProjects: [`${root}tsconfig.build.json`] }).getProjects();
 const ids = new Map();
 const shapes = [];
 

@@ -20,11 +20,11 @@ const project = mkdtempSync(join(tmpdir(), 'muster-ai-'));
 afterAll(() => rmSync(project, { recursive: true, force: true }));
 
 const PACKAGES = [
-  'ai@7.1.5',
+  'ai@7.1.27',
   '@ai-sdk/openai@4.0.127',
   '@openai/agents@0.18.0',
   '@openai/agents-extensions@0.18.0',
-  'zod@4.6.7',
+  'zod@4.7.4',
 ];
 
 /** Returns false if no registry is reachable. Other failures are thrown. */

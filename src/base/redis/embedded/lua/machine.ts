@@ -10,8 +10,8 @@ export type CApi = Record<
   | `luaL_${'loadbuffer' | 'newstate' | 'openlibs' | 'ref'}`
   | 'realloc'
   | 'setThrew'
-  | 'stackRestore'
-  | 'stackSave'
+  | '_emscripten_stack_restore'
+  | 'emscripten_stack_get_current'
   | 'emscripten_stack_init'
   | '__wasm_call_ctors',
   (...args: number[]) => number
@@ -71,11 +71,11 @@ export class Machine {
   #runtime(): Record<string, (...args: never[]) => unknown> {
     return {
       invoke_vii: (pointer: number, first: number, second: number) => {
-        const stack = this.c.stackSave();
+        const stack = this.c.emscripten_stack_get_current();
         try {
           this.#exports.__indirect_function_table.get(pointer)(first, second);
         } catch (thrown) {
-          this.c.stackRestore(stack);
+          this.c._emscripten_stack_restore(stack);
           if (thrown !== LONGJMP) throw thrown;
           this.c.setThrew(1, 0);
         }
@@ -83,7 +83,6 @@ export class Machine {
       _emscripten_throw_longjmp: () => {
         throw LONGJMP;
       },
-      emscripten_memcpy_js: (to: number, from: number, size: number) => this.heap.copyWithin(to, from, from + size),
       emscripten_resize_heap: (size: number) => {
         const { memory } = this.#exports;
         memory.grow(Math.ceil(((size >>> 0) * 1.2 - this.heap.length) / PAGE_BYTES));
