@@ -36,7 +36,7 @@ export class DirectConnector extends StandaloneConnector {
 /** The private methods with which SentinelConnector connects to a Sentinel, and asks it for the primary. */
 interface Internals {
   connectToSentinel(endpoint: object, options?: object): unknown;
-  resolve(endpoint: object): Promise<Place | null>;
+  resolveMaster(sentinel: object): Promise<Place | null>;
 }
 
 export class SentinelsConnector extends SentinelConnector {
@@ -46,9 +46,9 @@ export class SentinelsConnector extends SentinelConnector {
     const connectToSentinel = internals.connectToSentinel.bind(this);
     internals.connectToSentinel = (endpoint, more) =>
       connectToSentinel(endpoint, { ...more, Connector: DirectConnector });
-    const resolve = internals.resolve.bind(this);
-    internals.resolve = async (endpoint) => {
-      const primary = await resolve(endpoint);
+    const resolveMaster = internals.resolveMaster.bind(this);
+    internals.resolveMaster = async (sentinel) => {
+      const primary = await resolveMaster(sentinel);
       return primary && { ...primary, ...serverNameOf(primary) };
     };
   }
