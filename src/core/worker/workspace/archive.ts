@@ -2,43 +2,26 @@
 // running step changes a file, and its extraction rewrites absolute links, such as those of a Python environment.
 import { closeSync, constants, fstatSync, futimesSync, openSync, readSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { HeaderData } from 'tar';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { hasVanished, type Listed, pacer } from './tree.js';
-
-interface Fields {
-  readonly path: string;
-  readonly type: string;
-  readonly mode: number;
-  readonly size: number;
-  readonly mtime?: Date;
-  readonly linkpath?: string;
-}
-
-interface Tar {
-  Header: new (fields: Fields) => { encode(): boolean; block: Buffer };
-  Pax: new (fields: Fields) => { encode(): Buffer };
-  Parser: new (options: {
-    strict: true;
-    onReadEntry(entry: Fields & NodeJS.ReadableStream): void;
-  }) => NodeJS.WritableStream;
-}
 
 const BLOCK_BYTES = 512;
 const READ_BYTES = 256 * 1024;
 
 /** Loaded on first use, since most tasks save no files. */
-const tar = (): Tar => require('tar');
+const tar = (): typeof import('tar') => require('tar');
 
 /** The library cannot read a long name that contains a line break. */
 const escaped = (name: string): string => name.replace(/[%\n]/g, encodeURIComponent);
 
-function* headerOf(given: Fields): Generator<Uint8Array> {
+function* headerOf(given: HeaderData & { path: string }): Generator<Uint8Array> {
   const { Header, Pax } = tar();
   const fields = { ...given, path: escaped(given.path), linkpath: escaped(given.linkpath ?? '') };
   const header = new Header(fields);
   const isTooLong = header.encode();
   if (isTooLong) yield new Pax(fields).encode();
-  yield header.block;
+  yield header.block!;
 }
 
 /** A file that changes meanwhile is archived in any state. It then differs from its listing, and is saved again. */
@@ -93,37 +76,27 @@ export async function unpack(
   prefix: string,
 ): Promise<Unpacked[]> {
   const entries: Unpacked[] = [];
-  const open = new Set<number>();
-  const onReadEntry = (entry: Fields & NodeJS.ReadableStream): void => {
-    const { type, linkpath = '', mtime } = entry;
-    const about = { path: decodeURIComponent(entry.path).replace(/\/$/, ''), mode: entry.mode & 0o777 };
+  const pace = pacer();
+  for await (const entry of tar().entries(archive, { strict: true })) {
+    const { type, linkpath = '', mode = 0, mtime } = entry;
+    const about = { path: decodeURIComponent(entry.path).replace(/\/$/, ''), mode: mode & 0o777 };
     if (type === 'Directory') entries.push({ ...about, kind: 'directory' });
     else if (type === 'SymbolicLink') entries.push({ ...about, kind: 'link', target: decodeURIComponent(linkpath) });
     else if (type === 'File') {
       const content = `${prefix}-${entries.length}`;
       const file = openSync(content, 'wx', 0o600);
-      open.add(file);
-      entries.push({ ...about, kind: 'file', content });
-      entry.on('end', () => {
+      try {
+        for await (const chunk of entry.body) {
+          writeFileSync(file, chunk);
+          await pace();
+        }
         if (mtime !== undefined) futimesSync(file, mtime, mtime);
-        open.delete(file);
+      } finally {
         closeSync(file);
-      });
-      entry.on('data', (chunk: Buffer) => writeFileSync(file, chunk));
+      }
+      entries.push({ ...about, kind: 'file', content });
     } else throw InvalidInput('The archive', `it has an entry of type ${type}`);
-    entry.resume();
-  };
-  // The parser is synchronous, and throws from write() and end().
-  const parser = new (tar().Parser)({ strict: true, onReadEntry });
-  const pace = pacer();
-  try {
-    for await (const chunk of archive) {
-      parser.write(Buffer.from(chunk));
-      await pace();
-    }
-    parser.end();
-  } finally {
-    for (const file of open) closeSync(file);
+    await pace();
   }
   return entries;
 }

@@ -2,13 +2,9 @@
 // which an installed package does not have.
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 
 export const INSTALLATION = join(__dirname, '../../../../..');
-
-/** The part of the `tar` package that is used here. Its own types need a newer Node. */
-interface Tar {
-  create(options: object, paths: readonly string[]): { concat(): Promise<Buffer> };
-}
 
 /** The files that `npm pack` selects. In `files` of package.json, only exclusions have wildcards. */
 export function shippedFiles(root = INSTALLATION): string[] {
@@ -35,5 +31,5 @@ export function packInstallation(paths: readonly string[], root = INSTALLATION):
     return true;
   };
   const options = { cwd: root, prefix: 'package', gzip: true, portable: true, follow: true, filter: asFile };
-  return (require('tar') as Tar).create(options, paths).concat();
+  return buffer((require('tar') as typeof import('tar')).create(options, [...paths]));
 }
