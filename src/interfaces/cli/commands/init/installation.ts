@@ -26,7 +26,7 @@ function patternOf(glob: string): RegExp {
 /** A tarball that npm can install. */
 export function packInstallation(paths: readonly string[], root = INSTALLATION): Promise<Buffer> {
   // npm skips the links in a tarball, and pnpm installs equal files as hard links.
-  const asFile = (_path: string, stats: { nlink: number }): boolean => {
+  const asFile = (_path: string, stats: { nlink?: number | bigint }): boolean => {
     stats.nlink = 1;
     return true;
   };
