@@ -9,7 +9,7 @@ import type { Channel, ChannelModel } from 'amqplib';
 interface Internals {
   readonly stream?: Socket;
   readonly channelMax?: number;
-  readonly channels?: ({ buffer: { write(frame: Buffer): boolean; end(): void } } | null)[];
+  readonly channels?: ({ buffer: { write(frame: Buffer): boolean } } | null)[];
 }
 
 // Larger chunks are not worth copying.
@@ -89,12 +89,7 @@ export function writeDirectly(model: ChannelModel, channel: Channel): void {
   const number = (channel as unknown as { ch?: unknown }).ch;
   const slot = typeof number === 'number' ? channels?.[number] : undefined;
   if (stream === undefined || slot === undefined || slot === null || typeof slot.buffer?.write !== 'function') return;
-  const drained = slot.buffer;
-  slot.buffer = {
-    write: (frame) => stream.write(frame),
-    // The multiplexer drops its stream when the stream ends.
-    end: () => drained.end(),
-  };
+  slot.buffer.write = (frame) => stream.write(frame);
 }
 
 /**
