@@ -1,8 +1,8 @@
 # Builds three images: `muster` (the default; managers, the API server, and the base for your agents), `agents` (the
 # reference agents, which need git) and `python` (an agent in Python).
 # Usage: docker build --target muster -t muster .
-ARG NODE=node:24-bookworm-slim
-ARG PYTHON=python:3.13-slim-bookworm
+ARG NODE=node:26-bookworm-slim
+ARG PYTHON=python:3.15-slim-bookworm
 
 FROM ${NODE} AS build
 WORKDIR /app

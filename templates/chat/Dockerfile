@@ -1,6 +1,6 @@
 # One image for the agent, which is its default command, and the web server: next start --hostname 0.0.0.0
 # Both run with a read-only root, and write only to /tmp.
-FROM node:24-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 ENV NEXT_TELEMETRY_DISABLED=1
 WORKDIR /app
 # The packages come first, so that a change of the code does not install them again.
@@ -10,7 +10,7 @@ RUN npm "$([ -e package-lock.json ] && echo ci || echo install)"
 COPY . .
 RUN npm run build && npm prune --omit=dev && rm -rf .next/cache
 
-FROM node:24-bookworm-slim
+FROM node:26-bookworm-slim
 # The kernel drops the signals of PID 1 until it has installed handlers, so tini is PID 1.
 RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
 ENV NODE_ENV=production MUSTER_METRICS_HOST=0.0.0.0 MUSTER_METRICS_PORT=9464 \

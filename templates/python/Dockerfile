@@ -1,5 +1,5 @@
 # The image of the agent. It runs with a read-only root, and writes only to /tmp.
-FROM python:3.13-slim-bookworm
+FROM python:3.15-slim-bookworm
 # The kernel drops the signals of PID 1 until it has installed handlers, so tini is PID 1.
 RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
 ENV PYTHONUNBUFFERED=1 MUSTER_METRICS_HOST=0.0.0.0 MUSTER_METRICS_PORT=9464 TINI_SUBREAPER=1

@@ -1,5 +1,5 @@
 # The image of the agent. It runs with a read-only root, and writes only to /tmp.
-FROM node:24-bookworm-slim
+FROM node:26-bookworm-slim
 # The kernel drops the signals of PID 1 until it has installed handlers, so tini is PID 1.
 RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
 ENV NODE_ENV=production MUSTER_METRICS_HOST=0.0.0.0 MUSTER_METRICS_PORT=9464 \

@@ -8,11 +8,11 @@ ENV PATH=/usr/local/bin:/opt/conda/bin:/usr/sbin:/usr/bin:/sbin:/bin LANG=C.UTF-
 COPY install /usr/local/bin/from-conda
 
 FROM base AS node
-RUN from-conda nodejs=24 && useradd --uid 1000 --create-home node
+RUN from-conda nodejs=26 && useradd --uid 1000 --create-home node
 CMD ["node"]
 
 FROM base AS python
-RUN from-conda python=3.13 pip
+RUN from-conda python=3.15 pip
 CMD ["python3"]
 
 FROM base AS redis

@@ -93,7 +93,7 @@ it('is pinned, reproducible and non-root, and copies only existing files', () =>
 });
 
 it.each([
-  ['node:24-bookworm-slim', 'node:latest', 'the base node:latest is not pinned to a version'],
+  ['node:26-bookworm-slim', 'node:latest', 'the base node:latest is not pinned to a version'],
   ['USER 10001:10001\n# The HTTP', 'USER node\n# The HTTP', 'muster runs as node'],
   ['USER 10001:10001\n# The agent', '# The agent', 'agents runs as root'],
   [' --omit=dev', '', 'the packages of development are in the image'],
