@@ -1,7 +1,7 @@
 """A Celery application that sends tasks with times and followers. The argument of each task names its case."""
 
 import os
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 from celery import Celery, chain
 
@@ -15,7 +15,7 @@ def summarize(report):
     raise NotImplementedError("Only a worker runs this.")
 
 
-in_an_hour = datetime.now(timezone.utc) + timedelta(hours=1)
+in_an_hour = datetime.now(UTC) + timedelta(hours=1)
 summarize.apply_async(("countdown",), countdown=3600)
 summarize.apply_async(("eta",), eta=in_an_hour, expires=7200)
 summarize.apply_async(("expires",), countdown=3600, expires=3)

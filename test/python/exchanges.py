@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from queue import Queue
 from typing import Any, Literal
@@ -239,7 +239,7 @@ def request_event(target: str, action: str, callback: str | None = None, **param
         priority="high",
         timeout_seconds=20,
         correlation_id=None,
-        created_at=datetime.now(timezone.utc),
+        created_at=datetime.now(UTC),
     ).model_dump(mode="json")
 
 
@@ -278,7 +278,7 @@ def pushed() -> None:
             result={"files": len(files)} if files else None,
             error=None if files else "nothing to review",
             duration_ms=1,
-            created_at=datetime.now(timezone.utc),
+            created_at=datetime.now(UTC),
         ).model_dump_json()
 
     parameters = {"files": "List[str]", "draft": "Optional[bool]"}

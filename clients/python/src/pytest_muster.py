@@ -1,7 +1,5 @@
 """The pytest plugin of Muster. It is outside the package, so that a session without its fixtures imports nothing."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from typing import TYPE_CHECKING

@@ -10,7 +10,7 @@ import types
 import uuid
 from collections import defaultdict, namedtuple
 from collections.abc import Callable
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta
 from functools import cached_property
 from pathlib import Path
 from typing import Annotated, Any, Literal, TypedDict, cast
@@ -128,7 +128,7 @@ def test_a_result_that_violates_its_annotation_is_recorded_and_raises_when_it_is
 
 def test_results_that_were_stored_without_tags_are_converted_by_the_annotation() -> None:
     assert decode({"reason": "no"}, "It", Approved | Rejected) == Approved("no")
-    assert decode("2030-01-02T00:00:00Z", "It", datetime | str) == datetime(2030, 1, 2, tzinfo=timezone.utc)
+    assert decode("2030-01-02T00:00:00Z", "It", datetime | str) == datetime(2030, 1, 2, tzinfo=UTC)
     assert decode(["PT1H", "ab"], "It", tuple[timedelta, bytes]) == (timedelta(hours=1), b"ab")
 
 
@@ -315,10 +315,9 @@ def test_an_exception_keeps_its_causes_and_members() -> None:
     error.__cause__ = KeyError("a")
     error.__cause__.__cause__ = error
     assert repr(copy_of_error(error).__cause__) == "KeyError('a')"
-    if sys.version_info >= (3, 11):
-        group = ExceptionGroup("several", [error, ExceptionGroup("inner", [OSError(2, "no")])])  # noqa: F821
-        assert repr(copy_of_error(group)) == repr(group)
-        assert copy_of_error(group).subgroup(FileNotFoundError) is not None
+    group = ExceptionGroup("several", [error, ExceptionGroup("inner", [OSError(2, "no")])])
+    assert repr(copy_of_error(group)) == repr(group)
+    assert copy_of_error(group).subgroup(FileNotFoundError) is not None
 
 
 def test_an_http_error_keeps_its_response_but_not_the_credentials() -> None:

@@ -37,7 +37,7 @@ def graph_of(state: Any, node: Any, saver: Any) -> Any:
 
 
 def test_it_passes_the_conformance_suite() -> None:
-    async def savers() -> AsyncGenerator[MusterSaver, None]:
+    async def savers() -> AsyncGenerator[MusterSaver]:
         yield MusterSaver()
 
     report = asyncio.run(validate(checkpointer_test("Muster")(savers)))

@@ -5,7 +5,7 @@ import functools
 import random
 from collections.abc import Callable
 from dataclasses import dataclass, field, make_dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from enum import Enum
 from typing import Annotated, Any, Literal
 
@@ -49,7 +49,7 @@ def test_parameters_are_the_fields_of_the_input() -> None:
 
 def test_a_sole_dataclass_model_or_positional_parameter_is_the_whole_input() -> None:
     async def order(order: Order) -> Order:
-        assert order == Order(Size.SMALL, datetime(2030, 1, 2, tzinfo=timezone.utc))
+        assert order == Order(Size.SMALL, datetime(2030, 1, 2, tzinfo=UTC))
         return order
 
     async def review(review: Review) -> list[Review]:

@@ -2,19 +2,17 @@
 
 import dataclasses
 from collections import Counter, OrderedDict, defaultdict, deque
-from datetime import datetime, time, timedelta, timezone
+from datetime import UTC, datetime, time, timedelta, timezone
 from enum import Enum, IntEnum, IntFlag
 from pathlib import PurePosixPath
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 from zoneinfo import ZoneInfo
 
 from hypothesis import strategies as st
 from pydantic import BaseModel, Field, PrivateAttr, RootModel, field_validator
 
-T = TypeVar("T")
 
-
-class Color(str, Enum):
+class Color(str, Enum):  # noqa: UP042
     RED = "red"
 
 
@@ -71,7 +69,7 @@ class Refund(Payment):
     of: Any = None
 
 
-class Page(BaseModel, Generic[T]):
+class Page[T](BaseModel):
     items: list[T]
 
 
@@ -88,7 +86,7 @@ def payment(kind: type[Payment], fields: dict[str, Any], note: Any) -> Payment:
 NAMES = ["900", "17", "3", "0", "-1", "01", "4294967294", "4294967295", "__proto__", "constructor", "prototype"]
 NAMES += ["toJSON", "$python", "value", "$value", "$undo", "tuple", "exact", "values:Approved", "\ud83d\ude00", "\0"]
 TEXT = st.sampled_from(NAMES) | st.text(st.characters(exclude_categories=()), max_size=5)
-ZONES = st.sampled_from([None, timezone.utc, timezone(timedelta(hours=-3), "BRT"), ZoneInfo("Europe/Berlin")])
+ZONES = st.sampled_from([None, UTC, timezone(timedelta(hours=-3), "BRT"), ZoneInfo("Europe/Berlin")])
 KEYS = st.one_of(
     st.none(),
     st.booleans(),

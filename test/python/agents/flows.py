@@ -3,7 +3,6 @@
 import asyncio
 import os
 import signal
-import sys
 import time
 from dataclasses import dataclass
 from datetime import date
@@ -177,23 +176,10 @@ async def grouped(flow: Flow) -> bool:
     return True
 
 
-class Group(Exception):
-    """Stands in for ExceptionGroup in Python 3.10."""
-
-    exceptions: tuple[Exception, ...]
-
-
 @agent.workflow
 async def doomed(flow: Flow) -> None:
-    if sys.version_info >= (3, 11):
-        async with asyncio.TaskGroup() as group:
-            group.create_task(flow.task("task", "broken", retry=Retry(max_attempts=1)))
-    try:
-        await flow.task("task", "broken", retry=Retry(max_attempts=1))
-    except StepFailed as error:
-        wrapper = Group("unhandled errors in a TaskGroup")
-        wrapper.exceptions = (error,)
-    raise wrapper
+    async with asyncio.TaskGroup() as group:
+        group.create_task(flow.task("task", "broken", retry=Retry(max_attempts=1)))
 
 
 @agent.workflow

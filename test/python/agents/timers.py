@@ -16,7 +16,7 @@ first = asyncio.FIRST_COMPLETED
 async def by_wait_for(wait: Any, seconds: float) -> Any:
     try:
         return await asyncio.wait_for(wait, seconds)
-    except asyncio.TimeoutError:
+    except TimeoutError:
         return "expired"
 
 

@@ -4,7 +4,7 @@ import asyncio
 import os
 import sys
 from dataclasses import dataclass
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from enum import Enum
 from typing import Any
@@ -59,7 +59,7 @@ VALUES: dict[str, tuple[Any, Any]] = {
     "none": (None, None),
     "json": (Any, {"text": "é😀", "list": [1, 0.5, True, None], "$type": "mine"}),
     "float": (float, 2.0),
-    "datetime": (datetime, datetime(2001, 2, 3, 4, 5, 6, 7, timezone.utc)),
+    "datetime": (datetime, datetime(2001, 2, 3, 4, 5, 6, 7, UTC)),
     "dataclass": (Order, ORDER),
     "union": (list[Order | int], [ORDER, 1]),
     "tuple": (tuple[int, str], (1, "a")),

@@ -1,7 +1,5 @@
 """The agent: its capabilities, and its life from registration to shutdown."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import inspect
@@ -12,7 +10,7 @@ import signal
 import threading
 import uuid
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
+from typing import Any, Literal, Self, overload
 
 from . import _processes
 from ._blocking import LoopThread, cancel, wait_on
@@ -35,10 +33,6 @@ from ._untrusted import Guard
 from ._worker import MAX_HELD, Invoke, Offer, Worker
 from .errors import Forbidden, MusterError, Unauthenticated
 
-if TYPE_CHECKING:
-    from typing_extensions import Self
-
-F = TypeVar("F", bound=Callable[..., Any])
 Exposure = list[Literal["a2a", "mcp"]] | dict[str, Any]
 
 _STARTUP_RETRY = 30
@@ -145,9 +139,9 @@ class Agent(Listeners):
         self._offers: dict[str, Offer] = {}
 
     @overload
-    def capability(self, name: F, /) -> F: ...
+    def capability[F: Callable[..., Any]](self, name: F, /) -> F: ...
     @overload
-    def capability(
+    def capability[F: Callable[..., Any]](
         self,
         name: str | None = None,
         /,
@@ -198,7 +192,7 @@ class Agent(Listeners):
         if executor not in (None, "process"):
             raise ValueError(f'executor must be "process" or None, but is {executor!r}.')
 
-        def register(function: F) -> F:
+        def register[F: Callable[..., Any]](function: F) -> F:
             signature = Signature(function, name or function.__name__, Context, SyncContext)
             invoke: Invoke = functools.partial(call_handler, signature)
             if executor == "process":
@@ -213,9 +207,9 @@ class Agent(Listeners):
         return register
 
     @overload
-    def workflow(self, name: F, /) -> F: ...
+    def workflow[F: Callable[..., Any]](self, name: F, /) -> F: ...
     @overload
-    def workflow(
+    def workflow[F: Callable[..., Any]](
         self,
         name: str | None = None,
         /,
@@ -267,7 +261,7 @@ class Agent(Listeners):
         if version in (previous or {}):
             raise ValueError(f"Version '{version}' is also in `previous`. Next: give the new code another version.")
 
-        def register(function: F) -> F:
+        def register[F: Callable[..., Any]](function: F) -> F:
             workflow = Workflow(name or function.__name__, {version: function, **(previous or {})}, strict, renew_keys)
             tagged = [*tags, "workflow"]
             record = _record(

@@ -23,8 +23,8 @@ from .errors import LeaseLost, MusterError, Suspended, TaskTimeout
 
 _ACTIVITY_INTERVAL = 60
 
-current_attempt: contextvars.ContextVar["Attempt | None"] = contextvars.ContextVar("muster.attempt", default=None)
-before_handler: list[Callable[["Attempt"], object]] = []
+current_attempt: contextvars.ContextVar[Attempt | None] = contextvars.ContextVar("muster.attempt", default=None)
+before_handler: list[Callable[[Attempt], object]] = []
 """Integrations set their context variables here."""
 metering.append(current_attempt)
 
@@ -47,9 +47,9 @@ class Stopping(Suspended):
 class Cache(Protocol):
     """Keeps a suspended workflow in memory. See _cache.py."""
 
-    def offering(self, attempt: "Attempt") -> AbstractContextManager[None]: ...
+    def offering(self, attempt: Attempt) -> AbstractContextManager[None]: ...
 
-    async def hold(self, attempt: "Attempt", size: int) -> None: ...
+    async def hold(self, attempt: Attempt, size: int) -> None: ...
 
 
 class Attempt:
@@ -219,7 +219,7 @@ class Attempt:
             try:
                 # An extension counts as activity, and never shortens the time limit.
                 await self.call("extend", {"seconds": 0.001}, even_if_ended=True)
-            except (LeaseLost, Suspended):
+            except LeaseLost, Suspended:
                 return  # The call has aborted the attempt.
             except MusterError as error:
                 log.warning("The wait of task '%s' was not reported: %s", self.id, error)

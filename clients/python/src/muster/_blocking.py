@@ -9,20 +9,17 @@ import threading
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
 from concurrent.futures import Future
 from contextlib import suppress
-from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
+from typing import Any, Concatenate
 
 from ._unknown_options import refuse_unknown_keywords
 
-P = ParamSpec("P")
-R = TypeVar("R")
-Inner = TypeVar("Inner", covariant=True)
 Jobs = queue.SimpleQueue[Callable[[], None]]
 
 
-class Blocking(Generic[Inner]):
+class Blocking[Inner]:
     """The synchronous face of an object that lives on the event loop of another thread."""
 
-    _aborted: "asyncio.Future[BaseException] | None" = None
+    _aborted: asyncio.Future[BaseException] | None = None
     """If set, calls raise its result as soon as it has one."""
 
     def __init__(self, inner: Inner, loop: asyncio.AbstractEventLoop) -> None:
@@ -30,7 +27,7 @@ class Blocking(Generic[Inner]):
         self._loop = loop
         self._pid = os.getpid()
 
-    def _wait(self, call: Coroutine[Any, Any, R]) -> R:
+    def _wait[R](self, call: Coroutine[Any, Any, R]) -> R:
         # The loop's thread does not exist in a forked process, so the call would wait forever.
         if os.getpid() != self._pid:
             call.close()
@@ -39,7 +36,7 @@ class Blocking(Generic[Inner]):
             )
         return wait_on(self._loop, call if self._aborted is None else _unless(self._aborted, call))
 
-    def _iterate(self, items: AsyncGenerator[R, None]) -> Iterator[R]:
+    def _iterate[R](self, items: AsyncGenerator[R]) -> Iterator[R]:
         async def step() -> list[R]:
             async for item in items:
                 return [item]
@@ -53,7 +50,7 @@ class Blocking(Generic[Inner]):
                 asyncio.run_coroutine_threadsafe(items.aclose(), self._loop)
 
 
-async def _unless(aborted: "asyncio.Future[BaseException]", call: Coroutine[Any, Any, R]) -> R:
+async def _unless[R](aborted: asyncio.Future[BaseException], call: Coroutine[Any, Any, R]) -> R:
     task = asyncio.create_task(call)
     try:
         waits: list[asyncio.Future[Any]] = [task, aborted]
@@ -65,7 +62,7 @@ async def _unless(aborted: "asyncio.Future[BaseException]", call: Coroutine[Any,
         await cancel(task)
 
 
-def blocking(
+def blocking[Inner, **P, R](
     method: Callable[Concatenate[Inner, P], Coroutine[Any, Any, R]],
 ) -> Callable[Concatenate[Blocking[Inner], P], R]:
     """Turns an async method into a method of its Blocking class, with the same signature and docstring."""
@@ -82,7 +79,7 @@ def blocking(
     return call
 
 
-def wait_on(loop: asyncio.AbstractEventLoop, call: Coroutine[Any, Any, R], jobs: Jobs | None = None) -> R:
+def wait_on[R](loop: asyncio.AbstractEventLoop, call: Coroutine[Any, Any, R], jobs: Jobs | None = None) -> R:
     """Runs a coroutine on the loop of another thread. An interrupt, such as Ctrl-C, cancels it.
 
     Meanwhile, this thread runs the functions that the coroutine passes to in_thread() with `jobs`.
@@ -118,7 +115,7 @@ class LoopThread:
         await self.loop.shutdown_asyncgens()
 
 
-async def cancel(*tasks: "asyncio.Task[Any]", within: float = 1) -> None:
+async def cancel(*tasks: asyncio.Task[Any], within: float = 1) -> None:
     """Cancels tasks and waits for them, but not indefinitely: user code may ignore the cancellation."""
     for task in tasks:
         task.cancel()
@@ -130,7 +127,7 @@ _jobs = Jobs()
 _idle_threads = threading.Semaphore(0)
 
 
-async def in_thread(function: Callable[[], R], jobs: Jobs | None = None) -> R:
+async def in_thread[R](function: Callable[[], R], jobs: Jobs | None = None) -> R:
     """Runs a function in a thread, with the caller's context variables.
 
     A thread cannot be interrupted, so a cancellation takes effect when the function returns. Unlike those of

@@ -22,7 +22,7 @@ class _Failure:
     is_stored: bool = False
     is_passed: bool = False
     """The code has continued past it in this run."""
-    task: "asyncio.Task[Any] | None" = field(default_factory=asyncio.current_task)
+    task: asyncio.Task[Any] | None = field(default_factory=asyncio.current_task)
 
     @property
     def has_ended_task(self) -> bool:

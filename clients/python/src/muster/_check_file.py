@@ -49,7 +49,7 @@ def main() -> None:
             offer(workflows, exchange, exchange({"workflows": versions_of(workflows)}))
 
 
-def _read(messages: TextIO, received: "queue.SimpleQueue[str]") -> None:
+def _read(messages: TextIO, received: queue.SimpleQueue[str]) -> None:
     """Ends the process together with the command, even if that was killed, or the user's code does not return."""
     for line in messages:
         received.put(line)

@@ -98,7 +98,7 @@ async def _serve(connection: socket.socket, setup: Mapping[str, Any], offers: Ma
         running.add_done_callback(_exit_after_error)
 
 
-def _exit_after_error(running: "asyncio.Task[None]") -> None:
+def _exit_after_error(running: asyncio.Task[None]) -> None:
     """The agent would otherwise wait for a reply."""
     if not running.cancelled() and (error := running.exception()) is not None:
         traceback.print_exception(error)

@@ -1,7 +1,5 @@
 """The client: submits tasks and reads their results."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import logging
@@ -9,7 +7,7 @@ import math
 import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, aclosing, nullcontext, suppress
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
+from typing import Any, Literal, Self, Unpack, overload
 
 from . import _outbox, _settings
 from ._attempt import Attempt, current_attempt
@@ -32,11 +30,6 @@ from ._untrusted import MarkedTransport, Recorder, current_work
 from ._votes import SyncVotes
 from ._workflows import SyncWorkflows, Workflows
 from .errors import InvalidInput, TaskCancelled, TaskFailed, TaskNotFound, WaitTimeout
-
-if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
-
-T = TypeVar("T")
 
 _log = logging.getLogger("muster")
 _STILL_WAITING = "call() still waits for task '%s': `timeout` limits each attempt. To limit the wait, pass `wait`."
@@ -114,9 +107,11 @@ class AsyncClient(Messaging, Operating):
         return row.id
 
     @overload
-    async def transaction(self, database: Any, key: str, function: Callable[..., Awaitable[T]], /, *args: Any) -> T: ...
+    async def transaction[T](
+        self, database: Any, key: str, function: Callable[..., Awaitable[T]], /, *args: Any
+    ) -> T: ...
     @overload
-    async def transaction(self, database: Any, key: str, function: Callable[..., T], /, *args: Any) -> T: ...
+    async def transaction[T](self, database: Any, key: str, function: Callable[..., T], /, *args: Any) -> T: ...
     async def transaction(self, database: Any, key: str, function: Callable[..., Any], /, *args: Any) -> Any:
         """Calls `function(connection, *args)` in a transaction, and stores its result there under `key`.
 
@@ -166,7 +161,7 @@ class AsyncClient(Messaging, Operating):
         return created
 
     @overload
-    async def result(self, task: str, returns: type[T], *, timeout: Duration | None = None) -> T: ...
+    async def result[T](self, task: str, returns: type[T], *, timeout: Duration | None = None) -> T: ...
     @overload
     async def result(self, task: str, returns: Any = ..., *, timeout: Duration | None = None) -> Any: ...
     async def result(self, task: str, returns: Any = Any, *, timeout: Duration | None = None) -> Any:
@@ -208,7 +203,7 @@ class AsyncClient(Messaging, Operating):
                 _log.warning(_STILL_WAITING, task)
         return await self.result(task, timeout=wait)
 
-    async def stream(self, task: str, *, tree: bool = False) -> AsyncGenerator[Chunk | Reset, None]:
+    async def stream(self, task: str, *, tree: bool = False) -> AsyncGenerator[Chunk | Reset]:
         """Yields the chunks of a task from the first, with `tree` also its descendants'. Raises like result()."""
         async with aclosing(read_stream(self._transport, task, tree, self._mark_reader)) as items:
             while True:
@@ -363,7 +358,7 @@ class Client(Blocking[AsyncClient]):
         _outbox.insert_blocking(transaction, _outbox.message_row(self._inner._transport, workflow, data, event=event))
         return True
 
-    def transaction(self, database: Any, key: str, function: Callable[..., T], /, *args: Any) -> T:
+    def transaction[T](self, database: Any, key: str, function: Callable[..., T], /, *args: Any) -> T:
         """See AsyncClient.transaction(). The function runs in the calling thread."""
         result: T = KeyedTransaction(self._inner._transport, database, key, function, args).run_blocking()
         return result
@@ -407,7 +402,7 @@ class Client(Blocking[AsyncClient]):
         return SyncThreads(self._inner.threads, self._loop)
 
     @overload
-    def result(self, task: str, returns: type[T], *, timeout: Duration | None = None) -> T: ...
+    def result[T](self, task: str, returns: type[T], *, timeout: Duration | None = None) -> T: ...
     @overload
     def result(self, task: str, returns: Any = ..., *, timeout: Duration | None = None) -> Any: ...
     def result(self, task: str, returns: Any = Any, *, timeout: Duration | None = None) -> Any:

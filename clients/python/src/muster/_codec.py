@@ -149,7 +149,7 @@ def _state(value: Any) -> dict[str, Any]:
 def _schema(hint: Any) -> Schema | None:
     try:
         return schema_of(hint)
-    except (TypeError, NameError):
+    except TypeError, NameError:
         return None
 
 

@@ -1,7 +1,5 @@
 """Delivers thread messages and votes to an agent's handlers, at least once."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import inspect

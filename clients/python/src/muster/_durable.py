@@ -1,7 +1,5 @@
 """The durable methods of a handler's context: effects, waits, locks and handoffs."""
 
-from __future__ import annotations
-
 import asyncio
 import zlib
 from collections import Counter
@@ -9,7 +7,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, 
 from contextlib import AbstractAsyncContextManager, contextmanager
 from dataclasses import dataclass
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, overload
+from typing import Any, Concatenate, Unpack, overload
 
 from . import _waits
 from ._blocking import Jobs, wait_on
@@ -29,12 +27,6 @@ from ._time import Duration, seconds
 from ._turns import is_refusal
 from ._waits import MAX_CONCURRENCY, Decision, optional_seconds, run_tasks, task_command
 from .errors import InvalidInput, MusterError, UnrecordableResult, WaitTimeout
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -61,9 +53,9 @@ class Durable:
         return key
 
     @overload
-    async def once(self, key: str, function: Callable[..., Awaitable[T]], /, *args: Any) -> T: ...
+    async def once[T](self, key: str, function: Callable[..., Awaitable[T]], /, *args: Any) -> T: ...
     @overload
-    async def once(self, key: str, function: Callable[..., T], /, *args: Any) -> T: ...
+    async def once[T](self, key: str, function: Callable[..., T], /, *args: Any) -> T: ...
     async def once(self, key: str, function: Callable[..., Any], /, *args: Any) -> Any:
         """Calls `function(*args)` and records its result, so that later attempts skip the call."""
         return await self._once(Code(key, function, args))
@@ -250,7 +242,7 @@ def _checked(key: str) -> str:
     return key
 
 
-def _waiting(
+def _waiting[**P, T](
     method: Callable[Concatenate[Durable, P], Coroutine[Any, Any, T]],
 ) -> Callable[Concatenate[SyncDurable, P], T]:
     """Like blocking(). A thread cannot be cancelled, so the call raises once the attempt has ended."""
@@ -280,7 +272,7 @@ class SyncDurable:
         """See Context.idempotency_key."""
         return self._durable.idempotency_key
 
-    def once(self, key: str, function: Callable[..., T], /, *args: Any) -> T:
+    def once[T](self, key: str, function: Callable[..., T], /, *args: Any) -> T:
         """See Context.once(). The function runs in the calling thread."""
         jobs = Jobs()
         result: T = self._until_ended(self._durable._once(Code(key, function, args, thread=jobs)), jobs)
@@ -304,7 +296,7 @@ class SyncDurable:
             held_tickets.set(outer)
             wait_on(self._durable._steps.attempt.loop, section.__aexit__(None, None, None))
 
-    def _until_ended(self, call: Coroutine[Any, Any, T], jobs: Jobs | None = None) -> T:
+    def _until_ended[T](self, call: Coroutine[Any, Any, T], jobs: Jobs | None = None) -> T:
         attempt = self._durable._steps.attempt
 
         async def race() -> T:

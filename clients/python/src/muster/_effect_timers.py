@@ -4,8 +4,6 @@ Invariant: if the handler has acted on an expiry, the limit expires in every rep
 no step, so the history cannot order it against a timer. The expiry is instead an effect, saved before the next action.
 """
 
-from __future__ import annotations
-
 import asyncio
 import zlib
 from collections.abc import AsyncIterator, Iterator

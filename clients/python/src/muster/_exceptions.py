@@ -30,7 +30,7 @@ def take_apart(error: BaseException, is_storable: Callable[[Any], bool]) -> Part
         attributes.pop("partial", None)
     if isinstance(error, AttributeError):
         attributes.pop("obj", None)
-    if any(base.__name__ == "BaseExceptionGroup" for base in kind.__mro__):
+    if isinstance(error, BaseExceptionGroup):
         members = [member for member in members_of(error) if is_storable(member)]
         parts["group"] = [attributes.pop("message", message), members]
         attributes.pop("exceptions", None)

@@ -1,11 +1,9 @@
 """Workflows: functions whose steps are recorded, so that they resume after a crash or a long wait."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
+from typing import Any, Literal, Unpack, overload
 
 from . import _waits
 from ._attempt import Attempt
@@ -20,11 +18,6 @@ from ._transactions import as_step
 from ._undo import Compensation
 from ._waits import MAX_CONCURRENCY, Decision, optional_seconds, run_tasks, snapshot, task_command, undo_of
 from .errors import InvalidInput, MusterError, WaitTimeout
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
-T = TypeVar("T")
 
 _MAX_NAME = 90
 
@@ -50,7 +43,7 @@ class Flow:
         steps.attempt.operations.watch(self, "flow")
 
     @overload
-    async def step(
+    async def step[T](
         self,
         name: str,
         function: Callable[..., Awaitable[T]],
@@ -61,7 +54,7 @@ class Flow:
         undo: Callable[[T], object] | None = None,
     ) -> T: ...
     @overload
-    async def step(
+    async def step[T](
         self,
         name: str,
         function: Callable[..., T],
@@ -94,7 +87,7 @@ class Flow:
         return self._steps.watch(name, code.read(self._steps.output_of(completion)))
 
     @overload
-    async def transaction(
+    async def transaction[T](
         self,
         name: str,
         database: Any,
@@ -105,7 +98,7 @@ class Flow:
         undo: Callable[[T], object] | None = None,
     ) -> T: ...
     @overload
-    async def transaction(
+    async def transaction[T](
         self,
         name: str,
         database: Any,

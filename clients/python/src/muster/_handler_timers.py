@@ -4,8 +4,6 @@ Invariant: the history decides whether such a timer or its step came first. Unli
 that is no step, and need not repeat itself. So its other timers stay ordinary, and a timer is named after its step.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import functools
@@ -77,7 +75,7 @@ class HandlerTimers(Timers):
 
     def to_restart(self, thrown: Sequence[BaseException]) -> list[str]:
         """A retry has its full time again, unless the code has acted on the expiry."""
-        is_late = any(isinstance(error, TimeoutError | asyncio.TimeoutError) for error in thrown)
+        is_late = any(isinstance(error, TimeoutError) for error in thrown)
         names = [name for name, acts in self._expired.items() if acts is None or (is_late and acts == self._acts)]
         for name in names:
             self._steps.abandon(name)
@@ -148,7 +146,7 @@ def waiters_of(future: asyncio.Future[Any]) -> dict[asyncio.Future[Any], bool]:
     found: dict[asyncio.Future[Any], bool] = {}
     pending = [future]
     while pending:
-        # Before Python 3.14, asyncio has no public way to ask this.
+        # The public call graph of asyncio omits plain futures, and the context of each waiter.
         for callback, variables in pending.pop()._callbacks or ():
             # The worker waits for the handler too.
             for waiter in _futures_in(callback) if variables.get(observer) else ():

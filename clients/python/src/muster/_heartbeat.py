@@ -52,7 +52,7 @@ async def _beat(session: Session, worker: Worker, main: asyncio.AbstractEventLoo
             body = dumps({"instance": instance, "holding": list(ids), "wait_seconds": wait, **more})
             try:
                 response = await transport.send("POST", f"{session.path}/heartbeat", body, wait=wait)
-            except (AgentNotFound, AgentReplaced):
+            except AgentNotFound, AgentReplaced:
                 for attempt in worker.held():
                     if attempt.instance == instance:
                         attempt.lose()
@@ -85,5 +85,5 @@ def _local_port(response: httpx.Response) -> int:
     """0 if it is unknown."""
     try:
         return int(response.extensions["network_stream"].get_extra_info("client_addr")[1])
-    except (KeyError, OSError, TypeError):
+    except KeyError, OSError, TypeError:
         return 0

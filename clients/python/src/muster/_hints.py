@@ -5,6 +5,7 @@ import functools
 import inspect
 import sys
 import types
+from annotationlib import Format, get_annotations
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Annotated, Any, Literal, Union, get_args, get_origin, get_type_hints
 
@@ -41,11 +42,7 @@ def field_hints(kind: type) -> dict[str, Any]:
 
 
 def _annotations(owner: Any) -> dict[str, Any]:
-    if sys.version_info >= (3, 14):
-        import annotationlib
-
-        return annotationlib.get_annotations(owner, format=annotationlib.Format.FORWARDREF)
-    return inspect.get_annotations(owner)
+    return get_annotations(owner, format=Format.FORWARDREF)
 
 
 def _resolved(owner: Any, module: dict[str, Any], local: dict[str, Any]) -> dict[str, Any]:
@@ -70,7 +67,7 @@ def closure_of(function: Any) -> dict[str, Any]:
 def options_of(hint: Any) -> list[Any]:
     """The members of a union, or else the type itself. Resolves aliases, and removes `Annotated` and the like."""
     origin = get_origin(hint)
-    if origin in (Union, types.UnionType):
+    if origin is Union:
         return [option for member in get_args(hint) for option in options_of(member)]
     if origin is Annotated or getattr(origin, "_name", None) in ("Required", "NotRequired", "ReadOnly"):
         return options_of(get_args(hint)[0])
@@ -114,5 +111,5 @@ def _fits(value: Any, hint: Any) -> bool:
     if isinstance(value, Mapping) and len(arguments) == 2:
         return all(fits(key, arguments[0]) and fits(part, arguments[1]) for key, part in value.items())
     if kind is tuple and isinstance(value, tuple) and arguments[-1] is not ...:
-        return len(value) == len(arguments) and all(map(fits, value, arguments))
+        return len(value) == len(arguments) and all(map(fits, value, arguments, strict=True))
     return not isinstance(value, Collection) or all(fits(part, arguments[0]) for part in value)

@@ -188,7 +188,7 @@ def _describe_type(hint: Any, classes: Classes) -> Any:
         return "Any" if hint is Any else None
     if origin is Literal:
         return ["Literal", *arguments]
-    if origin in (Union, types.UnionType):
+    if origin is Union:
         return ["Union", *(_describe_type(each, classes) for each in arguments)]
     if generic := getattr(hint, "__pydantic_generic_metadata__", None):
         origin, arguments = generic["origin"], generic["args"]

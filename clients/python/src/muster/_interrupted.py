@@ -11,7 +11,7 @@ from ._transport import log
 from ._turns import Turns
 from .errors import LeaseLost, UnrecordableResult
 
-_reports: set["asyncio.Task[None]"] = set()
+_reports: set[asyncio.Task[None]] = set()
 
 
 def report_when_ended(turns: Turns, steps: Sequence[Step]) -> None:

@@ -1,7 +1,6 @@
 """client.limits: the concurrency and rate limits that tasks and capabilities name."""
 
-from __future__ import annotations
-
+import builtins
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -52,7 +51,7 @@ class Limits:
     async def get(self, key: str) -> Limit:
         return _limit_of(await self._transport.call("GET", f"{_PATH}/{segment(key)}"))
 
-    async def list(self) -> list[Limit]:
+    async def list(self) -> builtins.list[Limit]:
         return [_limit_of(record) for record in await list_all(self._transport, _PATH)]
 
     async def remove(self, key: str) -> None:

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 from ._delivery import Handler, answer_votes, receive_messages
 from ._jobs import Jobs
@@ -10,9 +10,6 @@ from ._middleware import Middleware
 from ._options import Retry
 from ._session import Session
 from ._subscription import Event, Subscription
-
-F = TypeVar("F", bound=Callable[..., Any])
-M = TypeVar("M", bound=Middleware)
 
 
 class Listeners:
@@ -25,7 +22,7 @@ class Listeners:
         self._on_vote: Handler | None = None
         self._middleware: list[Middleware] = []
 
-    def middleware(self, function: M, /) -> M:
+    def middleware[M: Middleware](self, function: M, /) -> M:
         """Wraps every handler of the agent in an `async def` of a HandlerCall and `call_next`. The first is outermost.
 
         `await call_next()` runs the handler and returns its HandlerOutcome, without raising. If the middleware raises,
@@ -36,7 +33,7 @@ class Listeners:
         self._middleware.append(function)
         return function
 
-    def on(
+    def on[F: Callable[..., Any]](
         self,
         pattern: str,
         /,
@@ -68,7 +65,7 @@ class Listeners:
 
         return register
 
-    def on_message(self, function: F, /) -> F:
+    def on_message[F: Callable[..., Any]](self, function: F, /) -> F:
         """Passes each unread Message to the handler, and then marks it as read. A returned string is sent as a reply.
 
         A message whose handler raises is delivered again after 30 seconds.
@@ -76,7 +73,7 @@ class Listeners:
         self._on_message = self._handler(function, self._on_message, "messages")
         return function
 
-    def on_vote(self, function: F, /) -> F:
+    def on_vote[F: Callable[..., Any]](self, function: F, /) -> F:
         """Passes each Vote that awaits the agent's ballot to the handler, and casts what it returns.
 
         That is a Ballot, "yes", "no", "abstain", a bool, or None for no ballot. If it raises, it is called again later.

@@ -162,13 +162,13 @@ class _Acquisition:
         except MusterError as error:
             self._attempt.fail(error)
 
-    async def _end(self, request: "asyncio.Task[int | None]") -> None:
+    async def _end(self, request: asyncio.Task[int | None]) -> None:
         # A request that is still in transit may take the lock after this release.
         if not request.done():
             self._steps.spawn(self._unlock_after(request))
         await self._unlock()
 
-    async def _unlock_after(self, request: "asyncio.Task[int | None]") -> None:
+    async def _unlock_after(self, request: asyncio.Task[int | None]) -> None:
         await asyncio.gather(request, return_exceptions=True)
         await self._unlock()
 

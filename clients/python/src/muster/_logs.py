@@ -4,7 +4,7 @@ import json
 import logging
 import os
 import sys
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from ._attempt import current_attempt
 
@@ -24,7 +24,7 @@ class _JsonLines(logging.Formatter):
     """The format of the log of Muster's other processes."""
 
     def format(self, record: logging.LogRecord) -> str:
-        time = datetime.fromtimestamp(record.created, timezone.utc).isoformat(timespec="milliseconds")
+        time = datetime.fromtimestamp(record.created, UTC).isoformat(timespec="milliseconds")
         message = super().format(record)
         return json.dumps({"level": _level(record.levelno), "time": time, "component": record.name, "msg": message})
 
@@ -67,7 +67,7 @@ def _level(number: int) -> str:
 def _field(value: object) -> object:
     try:
         text = json.dumps(value, allow_nan=False, default=str)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return repr(value)[:_MAX_CHARACTERS]
     return json.loads(text, parse_int=_integer) if len(text) <= _MAX_CHARACTERS else "[large]"
 

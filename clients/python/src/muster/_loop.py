@@ -78,7 +78,7 @@ async def pause(seconds: float) -> None:
 
 class ObservedTask(asyncio.Task[Any]):
     _is_read = False
-    parent: "ObservedTask | None" = None
+    parent: ObservedTask | None = None
     """The task that has created it, unless that is the handler's."""
     was_raced = False
     """Whether asyncio.wait() or shield() has stopped waiting for it. The caller may ignore it deliberately."""
@@ -154,10 +154,10 @@ def _wrap(loop: Any) -> None:
 
 
 def _is_started_from_set() -> bool:
-    """Whether asyncio.as_completed(), or wait() before Python 3.11, is creating a task."""
+    """Whether asyncio.as_completed() is creating a task."""
     frame = inspect.currentframe()
     while frame is not None and frame.f_globals.get("__name__") in (__name__, "asyncio.tasks"):
-        if frame.f_code.co_name in ("as_completed", "wait"):
+        if frame.f_code.co_name == "as_completed":
             return True
         frame = frame.f_back
     return False

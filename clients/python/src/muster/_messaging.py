@@ -1,11 +1,9 @@
 """The part of the client that talks to agents directly: requests, topics, votes and threads."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 from . import _outbox
 from ._attempt import Attempt
@@ -19,7 +17,6 @@ from ._transport import segment
 from ._untrusted import MarkedTransport
 from ._votes import Votes
 
-T = TypeVar("T")
 Strategy = Literal["round-robin", "least-connections", "weighted", "latency-aware"]
 
 
@@ -45,7 +42,7 @@ class Messaging:
     def _parent(self) -> str | None:
         return self._attempt.id if self._attempt is not None and self._attempt.requester is None else None
 
-    def _watched(self, feature: T, name: str) -> T:
+    def _watched[T](self, feature: T, name: str) -> T:
         """In a task, a forgotten `await` of one of its methods fails the attempt."""
         if self._attempt is not None and self._parent is not None and not self._attempt.has_ended:
             self._attempt.operations.watch(feature, f"client.{name}")

@@ -7,11 +7,9 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, replace
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 from .errors import NonRetryable, Suspended
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -40,7 +38,7 @@ class HandlerOutcome:
 Middleware = Callable[[HandlerCall, Callable[[], Awaitable[HandlerOutcome]]], Awaitable[object]]
 
 
-async def through_middleware(
+async def through_middleware[T](
     chain: Sequence[Middleware],
     call: HandlerCall,
     handler: Callable[[], Awaitable[T]],
@@ -59,7 +57,7 @@ async def through_middleware(
         is_started = True
         try:
             ended.append(HandlerOutcome("completed", await through_middleware(chain[1:], call, handler, interruption)))
-        except (KeyboardInterrupt, GeneratorExit):
+        except KeyboardInterrupt, GeneratorExit:
             raise
         except BaseException as error:
             ended.append(

@@ -10,13 +10,11 @@ import os
 import threading
 import urllib.request
 from collections.abc import AsyncIterator, Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 import httpx
 
 from ._blocking import LoopThread
-
-T = TypeVar("T")
 
 _thread: LoopThread | None = None
 _starting = threading.Lock()
@@ -31,7 +29,7 @@ def needs_name(host: str, uses_proxies: bool) -> bool:
     return uses_proxies and bool(urllib.request.getproxies())
 
 
-async def on_network_loop(call: Coroutine[Any, Any, T]) -> T:
+async def on_network_loop[T](call: Coroutine[Any, Any, T]) -> T:
     """Runs the call with the caller's context variables, and passes a cancellation on."""
     global _thread
     with _starting:

@@ -17,7 +17,7 @@ WAITS = ("sleep", "event", "approval", "vote")
 
 @dataclass(frozen=True)
 class _Work:
-    task: "asyncio.Task[Any] | None"
+    task: asyncio.Task[Any] | None
     is_wait: bool
     ended_waits: int
     """How many waits had ended when it began."""
@@ -37,7 +37,7 @@ class OpenWork:
         task = asyncio.current_task()
         self._handler = None if task is None else weakref.ref(task)
 
-    def add(self, ended: "asyncio.Future[Any]", *, is_wait: bool = False) -> None:
+    def add(self, ended: asyncio.Future[Any], *, is_wait: bool = False) -> None:
         """`ended` completes with the work, and is cancelled if the code stops waiting for it."""
         task = asyncio.current_task()
         if self._handler is None or task is self._handler():
@@ -50,7 +50,7 @@ class OpenWork:
             task.add_done_callback(self._forget_success)
             task = parent
 
-    def _forget_success(self, task: "asyncio.Task[Any]") -> None:
+    def _forget_success(self, task: asyncio.Task[Any]) -> None:
         if task.cancelled() or _error_of(task) is None:
             del self._tasks[task]
 
@@ -81,6 +81,6 @@ def _has_lost(work: _Work) -> bool:
     return False
 
 
-def _error_of(task: "asyncio.Task[Any]") -> BaseException | None:
+def _error_of(task: asyncio.Task[Any]) -> BaseException | None:
     """Unlike task.exception(), it leaves the error unread."""
     return asyncio.Task.exception(task)

@@ -1,7 +1,5 @@
 """The part of the client that finds tasks, explains them and retries them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
@@ -9,7 +7,7 @@ from typing import Any, Literal
 
 from ._filters import ALL, filter_of
 from ._paging import list_all
-from ._time import instant, parse_instant
+from ._time import instant
 from ._transport import segment
 from ._untrusted import MarkedTransport
 from .errors import InvalidInput, MusterError
@@ -68,8 +66,8 @@ def _approval_of(item: Mapping[str, Any], question: Mapping[str, Any]) -> Approv
         question=question.get("question"),
         risk=question.get("risk"),
         schema=question.get("schema"),
-        since=parse_instant(item["since"]),
-        expires_at=parse_instant(question["expires_at"]) if "expires_at" in question else None,
+        since=datetime.fromisoformat(item["since"]),
+        expires_at=datetime.fromisoformat(question["expires_at"]) if "expires_at" in question else None,
         tenant=item.get("tenant"),
         labels=item["labels"],
         rejected=question.get("rejected"),

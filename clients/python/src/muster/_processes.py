@@ -105,7 +105,7 @@ class Processes:
     async def close(self) -> None:
         await asyncio.gather(*(child.kill() for child in self._children))
 
-    async def _take(self) -> "_Child":
+    async def _take(self) -> _Child:
         while self._idle:
             if not (child := self._idle.pop()).ended.done():
                 return child
@@ -121,7 +121,7 @@ class Processes:
             raise
         return child
 
-    def _keep_if_loaded(self, child: "_Child", loading: "asyncio.Task[None]") -> None:
+    def _keep_if_loaded(self, child: _Child, loading: asyncio.Task[None]) -> None:
         if not loading.cancelled() and loading.exception() is None:
             self._idle.append(child)
 

@@ -9,7 +9,7 @@ import re
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass
-from datetime import timezone
+from datetime import UTC
 from email.utils import parsedate_to_datetime
 from typing import Any
 
@@ -148,7 +148,7 @@ def _time_of(date: str) -> float | None:
         parsed = parsedate_to_datetime(date)
     except ValueError:
         return None
-    return parsed.replace(tzinfo=parsed.tzinfo or timezone.utc).timestamp()
+    return parsed.replace(tzinfo=parsed.tzinfo or UTC).timestamp()
 
 
 def _retry_delay(holders: list[dict[str, Any]]) -> float | None:

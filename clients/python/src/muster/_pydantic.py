@@ -145,7 +145,7 @@ def _models_in(kind: type, field: str) -> tuple[type, ...]:
 def _has_more(whole: Any, written: Any) -> bool:
     if isinstance(whole, dict) and isinstance(written, dict):
         return any(name not in written or _has_more(part, written[name]) for name, part in whole.items())
-    return isinstance(whole, list) and isinstance(written, list) and any(map(_has_more, whole, written))
+    return isinstance(whole, list) and isinstance(written, list) and any(map(_has_more, whole, written, strict=False))
 
 
 @functools.lru_cache(maxsize=1024)

@@ -102,5 +102,5 @@ def _aligned(convert: Any, written: Any, stored: Any) -> Any:
     if isinstance(written, dict) and isinstance(stored, dict):
         return {name: convert(part, stored[name]) if name in stored else part for name, part in written.items()}
     if isinstance(written, list) and isinstance(stored, list) and len(written) == len(stored):
-        return list(map(convert, written, stored))
+        return list(map(convert, written, stored, strict=True))
     return written

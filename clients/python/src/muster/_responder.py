@@ -145,7 +145,7 @@ class Responder:
         message = f"Agent '{self._session.agent_id}' is not accepting requests: {why}"
         await self._respond(claimed, _failed(MusterError(message, code="AGENT_BUSY")))
 
-    async def _run(self, claimed: Mapping[str, Any], turn: "asyncio.Future[bool]", is_broadcast: bool) -> None:
+    async def _run(self, claimed: Mapping[str, Any], turn: asyncio.Future[bool], is_broadcast: bool) -> None:
         try:
             has_slot = await turn
         except asyncio.CancelledError:
@@ -180,7 +180,7 @@ class Responder:
             attempt.has_ended = True
             attempt.has_returned = not attempt.aborted.done()
 
-    async def _serve(self, claimed: Mapping[str, Any], attempt: Attempt, handler: "asyncio.Task[_Outcome]") -> None:
+    async def _serve(self, claimed: Mapping[str, Any], attempt: Attempt, handler: asyncio.Task[_Outcome]) -> None:
         timeout = claimed["request"]["timeout_seconds"]
         waits: list[asyncio.Future[Any]] = [handler, attempt.aborted]
         late = TaskTimeout(f"Request '{attempt.task['capability']}' exceeded its time limit of {timeout:g} s.")

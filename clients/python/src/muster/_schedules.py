@@ -1,23 +1,19 @@
 """client.schedules: tasks that a manager submits at recurring times."""
 
-from __future__ import annotations
-
+import builtins
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal, Unpack
 
 from ._blocking import Blocking, blocking
 from ._filters import ALL, filter_of
 from ._json import present
 from ._options import RecurringOptions, optional_ms, task_body
 from ._paging import list_all
-from ._time import Duration, parse_instant
+from ._time import Duration
 from ._transport import idempotent, segment
 from ._untrusted import MarkedTransport
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 _PATH = "/api/v1/schedules"
 
@@ -47,7 +43,7 @@ def _schedule_of(record: Mapping[str, Any]) -> Schedule:
         every=timedelta(milliseconds=record["every_ms"]) if "every_ms" in record else None,
         time_zone=record.get("time_zone"),
         paused=record["paused"],
-        next_at=parse_instant(record["next_at"]) if "next_at" in record else None,
+        next_at=datetime.fromisoformat(record["next_at"]) if "next_at" in record else None,
         last_task=record.get("last_task"),
         fired=record["fired"],
         skipped=record["skipped"],
@@ -82,7 +78,7 @@ class Schedules:
     async def get(self, name: str) -> Schedule:
         return _schedule_of(await self._transport.call("GET", f"{_PATH}/{segment(name)}"))
 
-    async def list(self, *, tenant: str = ALL) -> list[Schedule]:
+    async def list(self, *, tenant: str = ALL) -> builtins.list[Schedule]:
         """The schedules, in the order of their names."""
         records = await list_all(self._transport, _PATH, tenant=filter_of("tenant", tenant))
         return [_schedule_of(record) for record in records]

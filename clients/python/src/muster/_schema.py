@@ -4,9 +4,7 @@ import contextlib
 import dataclasses
 import functools
 import json
-import re
 import sys
-import types
 from collections.abc import Callable, Mapping, Sequence
 from datetime import date, datetime
 from enum import Enum
@@ -167,21 +165,15 @@ def is_record(hint: Any) -> bool:
     kind = get_origin(hint) or hint
     if kind is Annotated:
         return is_record(get_args(hint)[0])
-    if kind in (Union, types.UnionType):
+    if kind is Union:
         return all(option is type(None) or is_record(option) for option in get_args(hint))
     is_typed_dict = hasattr(kind, "__required_keys__")
     return kind in (dict, Mapping) or is_typed_dict or dataclasses.is_dataclass(kind) or hasattr(kind, "model_fields")
 
 
-def _datetime(text: str) -> datetime:
-    # Python 3.10 reads neither "Z" nor fractions of other than three or six digits.
-    padded = re.sub(r"\.(\d+)", lambda match: f".{match[1]:0<6.6}", text)
-    return datetime.fromisoformat(padded.replace("Z", "+00:00"))
-
-
 _SCALARS = {str: "string", int: "integer", float: "number", bool: "boolean", type(None): "null"}
 _FORMATS: dict[type, tuple[str, Callable[[str], Any]]] = {
-    datetime: ("date-time", _datetime),
+    datetime: ("date-time", datetime.fromisoformat),
     date: ("date", date.fromisoformat),
     UUID: ("uuid", UUID),
 }
@@ -206,7 +198,7 @@ def _standard(hint: Any, parents: tuple[Any, ...]) -> Schema:
         return _choice([(choice, choice) for choice in arguments])
     if isinstance(kind, type) and issubclass(kind, Enum):
         return _choice([(member.value, member) for member in kind])
-    if kind in (Union, types.UnionType):
+    if kind is Union:
         return _union([inner(argument) for argument in arguments])
     if kind in (list, Sequence):
         return _list(inner(arguments[0] if arguments else Any))

@@ -79,7 +79,7 @@ class Session:
                 return await self.transport.call(
                     "POST", f"{self.path}/{verb}", {**body, "instance": instance}, wait=wait, retry_for=retry_for
                 )
-            except (AgentNotFound, AgentReplaced):
+            except AgentNotFound, AgentReplaced:
                 await self.register(instance)
 
     async def leave(self) -> None:
@@ -87,9 +87,9 @@ class Session:
         try:
             leaving = self.transport.call("DELETE", self.path, {"instance": self.instance}, retry_for=0)
             await asyncio.wait_for(leaving, 3)
-        except (AgentNotFound, AgentReplaced):
+        except AgentNotFound, AgentReplaced:
             pass
-        except (MusterError, asyncio.TimeoutError) as error:
+        except (TimeoutError, MusterError) as error:
             log.warning("Agent '%s' stays registered until its lease expires: %r", self.agent_id, error)
         finally:
             await self.transport.close()

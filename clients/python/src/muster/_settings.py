@@ -79,6 +79,6 @@ def _local_url() -> str | None:
             settings = json.loads(path.read_text())
             os.kill(settings["pid"], 0)
             return str(settings["api"])
-        except (OSError, ValueError, KeyError, TypeError):
+        except OSError, ValueError, KeyError, TypeError:
             continue  # No file, or one that a killed `muster up` left behind.
     return None

@@ -15,7 +15,7 @@ from ._schema import Constant, Schema, is_record, schema_of
 from ._transport import log
 from .errors import InvalidInput
 
-signatures: "weakref.WeakSet[Signature]" = weakref.WeakSet()
+signatures: weakref.WeakSet[Signature] = weakref.WeakSet()
 application_packages: set[str] = set()
 """The packages that define handlers."""
 

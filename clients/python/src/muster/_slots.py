@@ -22,7 +22,7 @@ class Slots:
         self._held: list[tuple[int, float, asyncio.Future[bool]]] = []
         self._broadcasts: list[deque[asyncio.Future[bool]]] = [deque() for _ in _CLASSES]
 
-    def request(self, priority: int, hold: float | None, waited: float) -> "asyncio.Future[bool]":
+    def request(self, priority: int, hold: float | None, waited: float) -> asyncio.Future[bool]:
         """Resolves to whether it has a slot. It waits for `hold` seconds, as if it had come `waited` earlier."""
         loop = asyncio.get_running_loop()
         turn: asyncio.Future[bool] = loop.create_future()
@@ -36,7 +36,7 @@ class Slots:
             turn.add_done_callback(lambda _: timer.cancel())
         return turn
 
-    def broadcast(self, priority: int) -> "asyncio.Future[bool]":
+    def broadcast(self, priority: int) -> asyncio.Future[bool]:
         turn: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
         backlog = self._broadcasts[priority]
         if not backlog and self._running < self._limit:
@@ -58,14 +58,14 @@ class Slots:
             while self._running < self._limit and backlog and self._running_broadcasts < self._limit - self._limit // 4:
                 self._start(backlog.popleft(), True)
 
-    def _start(self, turn: "asyncio.Future[bool]", is_broadcast: bool) -> None:
+    def _start(self, turn: asyncio.Future[bool], is_broadcast: bool) -> None:
         if turn.cancelled():
             return
         self._running += 1
         self._running_broadcasts += is_broadcast
         turn.set_result(True)
 
-    def _refuse(self, turn: "asyncio.Future[bool]") -> None:
+    def _refuse(self, turn: asyncio.Future[bool]) -> None:
         self._held = [held for held in self._held if held[2] is not turn]
         if not turn.done():
             turn.set_result(False)

@@ -35,7 +35,7 @@ def _pairs(value: Any) -> list[list[Any]]:
     return [[key, part] for key, part in value.items()]
 
 
-def _defaultdict(value: "defaultdict[Any, Any]") -> list[Any]:
+def _defaultdict(value: defaultdict[Any, Any]) -> list[Any]:
     factory = value.default_factory
     if factory is not None and factory not in _FACTORIES.values():
         raise Unsupported("a defaultdict whose factory is not a built-in type")

@@ -42,7 +42,7 @@ metering.append(call_scope)
 class LastCall:
     """A thread returns even if its call is cancelled."""
 
-    task: "asyncio.Task[Any] | None" = None
+    task: asyncio.Task[Any] | None = None
     """It ends when the function has."""
     result: list[Any] = field(default_factory=list)
     """Empty unless the function has returned."""
@@ -141,7 +141,7 @@ class Placeholder:
     def __init__(self) -> None:
         self._is_revoked = False
 
-    def _itself(self, *_: object, **__: object) -> "Placeholder":
+    def _itself(self, *_: object, **__: object) -> Placeholder:
         if self._is_revoked:
             raise not_supported("An `undo` uses the result of a step that did not run", "undo the step manually")
         return self

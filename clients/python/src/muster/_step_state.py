@@ -13,10 +13,10 @@ from ._step_code import Code
 @dataclass
 class Step:
     command: Json
-    completion: "asyncio.Future[Json]"
+    completion: asyncio.Future[Json]
     code: Code | None
     undo: Callable[[Any], Code] | None
     received_before: int
     variables: contextvars.Context = field(default_factory=contextvars.copy_context)
-    running: "asyncio.Task[None] | None" = None
+    running: asyncio.Task[None] | None = None
     raised: BaseException | None = None

@@ -11,7 +11,7 @@ import weakref
 from collections import Counter, defaultdict, deque
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext, suppress
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from . import _replays
 from ._attempt import Attempt, Stopping
@@ -35,7 +35,6 @@ from ._turns import Turns
 from ._watched import watched
 from .errors import MusterError, Suspended
 
-T = TypeVar("T")
 Json = dict[str, Any]
 
 _GAP = 0.5
@@ -44,11 +43,11 @@ _OUTRUN = 10
 """How long a failing attempt waits for code that may have lost a race."""
 
 held_locks: contextvars.ContextVar[tuple[str, ...]] = contextvars.ContextVar("muster.locks", default=())
-current: contextvars.ContextVar["Steps | None"] = contextvars.ContextVar("muster.current", default=None)
+current: contextvars.ContextVar[Steps | None] = contextvars.ContextVar("muster.current", default=None)
 """The handler or workflow whose code is running, for code that is not given its context."""
 
 
-def current_steps() -> "Steps | None":
+def current_steps() -> Steps | None:
     """Also set inside the steps of that code, and in the tasks and threads that inherit its context variables."""
     return current.get()
 
@@ -180,7 +179,7 @@ class Steps:
             self._add_work(completion, is_wait=command["kind"] in WAITS)
         return completion
 
-    def _add_work(self, ended: "asyncio.Future[Any]", *, is_wait: bool = False) -> None:
+    def _add_work(self, ended: asyncio.Future[Any], *, is_wait: bool = False) -> None:
         # Only the tasks of the code itself are observed, and not those of steps.
         if observer.get() is self.observer:
             self._work.add(ended, is_wait=is_wait)
@@ -328,12 +327,12 @@ class Steps:
         finally:
             self._draining.remove(own)
 
-    def work_under(self, lock: str) -> list["asyncio.Future[Json]"]:
+    def work_under(self, lock: str) -> list[asyncio.Future[Json]]:
         """The completions of the code and the tasks that are in progress in the section of this lock step."""
         work = (step for step in self._open.values() if step.command["kind"] in ("step", "task"))
         return [step.completion for step in work if lock in step.command["locks"]]
 
-    def spawn(self, work: Coroutine[Any, Any, T]) -> "asyncio.Task[T]":
+    def spawn[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Runs work until it ends, or the attempt does."""
         task = asyncio.create_task(work)
         self._tasks.add(task)
@@ -348,7 +347,7 @@ class Steps:
         self.attempt.is_replaying = self.versions is not None and bool(self._expected or self._expected_waits)
         return answer.get("version")
 
-    async def run(self, code: Awaitable[T]) -> T:
+    async def run[T](self, code: Awaitable[T]) -> T:
         """Runs a handler or a workflow, and records its end."""
         try:
             try:
@@ -381,7 +380,7 @@ class Steps:
                 await self._work.finish(self.quiescent)
         self.attempt.operations.require_started()
 
-    async def _own(self, code: Awaitable[T]) -> T:
+    async def _own[T](self, code: Awaitable[T]) -> T:
         self._work.start()
         current.set(self)
         self.observer.start()
@@ -471,7 +470,7 @@ class Steps:
                 await cache.hold(self.attempt, answer["cached_bytes"])
         return answer
 
-    async def _await_news(self, timeout: float | None, *others: "asyncio.Task[Any]") -> None:
+    async def _await_news(self, timeout: float | None, *others: asyncio.Task[Any]) -> None:
         news = asyncio.create_task(self._news.wait())
         try:
             await asyncio.wait([news, *others], timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
@@ -541,7 +540,7 @@ class Steps:
         self._expected_waits = {name for name in answer.get("waiting", ()) if name not in self.begun}
         return bool(answer.get("idle"))
 
-    def _running(self) -> list["asyncio.Task[None]"]:
+    def _running(self) -> list[asyncio.Task[None]]:
         return [task for name in self._started if (task := self.begun[name].running)]
 
     async def _run_code(self, step: Step, key: str) -> None:

@@ -36,7 +36,7 @@ OnRead = Callable[[set[str]], Awaitable[None]]
 
 async def read_stream(
     transport: MarkedTransport, task: str, tree: bool, on_read: OnRead
-) -> AsyncGenerator[Chunk | Reset, None]:
+) -> AsyncGenerator[Chunk | Reset]:
     """`on_read` gets the tasks whose chunks have arrived, before those chunks are yielded."""
     cursor: str | None = None
     while True:
@@ -62,7 +62,7 @@ async def read_stream(
         await pause(0.25)
 
 
-async def _events(response: httpx.Response, on_read: OnRead) -> AsyncGenerator[dict[str, Any], None]:
+async def _events(response: httpx.Response, on_read: OnRead) -> AsyncGenerator[dict[str, Any]]:
     # aiter_lines() also splits at Unicode line separators, which JSON strings may contain.
     rest = b""
     async for data in response.aiter_bytes():

@@ -1,13 +1,11 @@
 """Delivers the events of a durable subscription to its handler, at least once."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, Generic, TypeVar, get_args, get_origin
+from typing import Any, get_args, get_origin
 
 from ._delivery import Handler
 from ._failure import error_record, failure_of
@@ -17,13 +15,10 @@ from ._middleware import HandlerCall
 from ._options import Retry
 from ._schema import schema_of
 from ._session import Session, survive
-from ._time import parse_instant
 from ._tracing import span
 from ._transport import log, segment
 from ._untrusted import Delivery
 from .errors import MusterError
-
-T = TypeVar("T")
 
 _WAIT = 30
 _ACK = 60
@@ -33,7 +28,7 @@ _Failure = dict[str, Any]
 
 
 @dataclass(frozen=True)
-class Event(Generic[T]):
+class Event[T]:
     topic: str
     data: T
     """What was published. For Muster's own events, their fields."""
@@ -182,7 +177,7 @@ class Subscription:
             with span(f"process {self.name}", delivery, attributes):
                 data = self._data.parse(fields.get("data") if is_published else fields, f"The event '{topic}'")
                 by = event.get("by") if is_published else None
-                value = Event(topic, data, parse_instant(event["at"]), by, delivery["id"], attempt)
+                value = Event(topic, data, datetime.fromisoformat(event["at"]), by, delivery["id"], attempt)
                 call = HandlerCall("event", topic, value.id, attempt, event.get("tenant"), value)
                 await self._handler.call(session, call, value if self._takes_event else data)
         except Exception as error:

@@ -1,7 +1,5 @@
 """client.threads: stored conversations between agents and people."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
@@ -10,7 +8,6 @@ from typing import Any
 from ._blocking import Blocking, blocking
 from ._json import present
 from ._paging import list_all
-from ._time import parse_instant
 from ._transport import idempotent, segment
 from ._untrusted import MarkedTransport
 
@@ -40,7 +37,7 @@ def message_of(record: Mapping[str, Any]) -> Message:
         type=record["type"],
         text=record["text"],
         metadata=record.get("metadata", {}),
-        sent_at=parse_instant(record["sent_at"]),
+        sent_at=datetime.fromisoformat(record["sent_at"]),
         read_by=[receipt["by"] for receipt in record["read_by"]],
     )
 

@@ -1,6 +1,6 @@
 """Durations and instants, as users pass them and as the API expects them."""
 
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 Duration = float | timedelta
 """A timedelta, or a number of seconds."""
@@ -18,15 +18,10 @@ def milliseconds(duration: Duration) -> int:
 
 
 def now() -> datetime:
-    return datetime.now(timezone.utc) + timedelta(seconds=skipped)
+    return datetime.now(UTC) + timedelta(seconds=skipped)
 
 
 def instant(when: datetime | Duration) -> str:
     """Formats a time, or a duration from now, in ISO 8601. A naive datetime is local time."""
     at = when if isinstance(when, datetime) else now() + timedelta(seconds=seconds(when))
-    return at.astimezone(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
-
-
-def parse_instant(text: str) -> datetime:
-    """Before Python 3.11, fromisoformat() rejects a "Z"."""
-    return datetime.fromisoformat(text.replace("Z", "+00:00"))
+    return at.astimezone(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")

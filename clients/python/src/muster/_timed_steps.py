@@ -3,14 +3,12 @@
 import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Awaitable, Coroutine, Mapping
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from ._attempt import Attempt
 from ._listing import Json
 from ._loop import Observer
 from ._step_state import Step
-
-T = TypeVar("T")
 
 
 class TimedSteps(Protocol):
@@ -42,7 +40,7 @@ class TimedSteps(Protocol):
 
     def require_order(self, action: str, branch: object | None) -> None: ...
 
-    def spawn(self, work: Coroutine[Any, Any, T]) -> "asyncio.Task[T]": ...
+    def spawn[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]: ...
 
     async def call(self, verb: str, body: Mapping[str, Any]) -> Json: ...
 

@@ -4,8 +4,6 @@ A timer is not set until the code has come to rest. It then becomes a sleep step
 long sleep. Any other timer, such as the time limit of a request, stays an ordinary one.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import math

@@ -49,10 +49,10 @@ class SpanSeries:
     The context of running code cannot be replaced, so it holds a proxy for the current span.
     """
 
-    current: "trace.Span | None" = None
-    _start: "Callable[[], trace.Span] | None" = None
+    current: trace.Span | None = None
+    _start: Callable[[], trace.Span] | None = None
 
-    def begin(self, start: "Callable[[], trace.Span]") -> "trace.Span":
+    def begin(self, start: Callable[[], trace.Span]) -> trace.Span:
         """Starts the first span, and returns the proxy."""
         self._start = start
         self.current = start()
@@ -108,7 +108,7 @@ def span(
         _inherited.reset(token)
 
 
-def _fail(failed: "trace.Span", error: Exception) -> None:
+def _fail(failed: trace.Span, error: Exception) -> None:
     """Omits the message, which may contain secrets. Only the API can redact it, for its own span of the failure."""
     kind = type(error).__name__
     frames = traceback.extract_tb(error.__traceback__)

@@ -7,7 +7,7 @@ import string
 import time
 from collections.abc import AsyncIterator, Callable, Coroutine, Mapping
 from contextvars import ContextVar
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import quote
 
 import httpx
@@ -20,8 +20,6 @@ from ._tracing import trace_headers
 from ._unawaited import missing_await
 from ._untraced import untraced
 from .errors import ApiUnavailable, InvalidInput, MusterError, Suspended, error_of
-
-T = TypeVar("T")
 
 log = logging.getLogger("muster")
 
@@ -96,7 +94,7 @@ class Transport:
     async def close(self) -> None:
         await self._on_its_loop(self._http.aclose())
 
-    async def _on_its_loop(self, call: Coroutine[Any, Any, T]) -> T:
+    async def _on_its_loop[T](self, call: Coroutine[Any, Any, T]) -> T:
         return await (on_network_loop(call) if self._is_relayed else call)
 
     async def call(
@@ -185,7 +183,7 @@ class Transport:
         try:
             problem = response.json()
             code, message = problem["code"], problem["detail"]
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             if response.status_code == 413:
                 return MusterError("The request is too large for a proxy before the API.", code="PAYLOAD_TOO_LARGE")
             return self._unavailable(f"a proxy or another server responded with status {response.status_code}")

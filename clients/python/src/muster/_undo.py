@@ -147,7 +147,7 @@ class Compensation(Steps):
         # The outcome of the code is already known: the workflow has failed or was cancelled.
         await asyncio.gather(replay, return_exceptions=True)
 
-    async def _await_step(self, replay: "asyncio.Task[Any]") -> None:
+    async def _await_step(self, replay: asyncio.Task[Any]) -> None:
         if not self._open:
             self._news.clear()
             await self._await_news(_AWAIT, replay)

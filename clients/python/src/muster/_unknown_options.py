@@ -21,7 +21,7 @@ def refuse_unknown(given: Iterable[str], known: Collection[str]) -> None:
 
 
 def refuse_unknown_keywords(function: Callable[..., object], given: Iterable[str]) -> None:
-    """Explains the TypeError of a call, for which Python suggests a name only from version 3.13 on."""
+    """Gives the TypeError of a call the same message as that of any other unknown option."""
     parameters = inspect.signature(function).parameters.values()
     if not any(each.kind is each.VAR_KEYWORD for each in parameters):
         named = (each for each in parameters if each.kind in (each.KEYWORD_ONLY, each.POSITIONAL_OR_KEYWORD))

@@ -1,7 +1,5 @@
 """client.votes: questions that several agents or people decide together."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Mapping, Sequence
@@ -11,7 +9,7 @@ from typing import Any, Literal
 
 from ._blocking import Blocking, blocking
 from ._json import present
-from ._time import Duration, milliseconds, parse_instant, seconds
+from ._time import Duration, milliseconds, seconds
 from ._transport import idempotent, segment
 from ._untrusted import MarkedTransport
 from .errors import WaitTimeout
@@ -56,7 +54,7 @@ def vote_of(record: Mapping[str, Any]) -> Vote:
         question=record["question"],
         voters=record["voters"],
         opened_by=record["opened_by"],
-        closes_at=parse_instant(record["closes_at"]),
+        closes_at=datetime.fromisoformat(record["closes_at"]),
         decision=record.get("decision"),
         ballots={each["voter"]: Ballot(each["choice"], each.get("confidence"), each.get("reason")) for each in cast},
         action=record.get("action"),

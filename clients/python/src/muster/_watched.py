@@ -22,7 +22,7 @@ def watched(value: Any, on_read: OnRead, path: str = "") -> Any:
 
 
 def _copying(method: Any) -> Any:
-    def call(self: "_Watched", *args: Any) -> Any:
+    def call(self: _Watched, *args: Any) -> Any:
         frame: FrameType | None = sys._getframe(1)
         while frame and frame.f_globals.get("__name__", "").partition(".")[0] in sys.stdlib_module_names:
             frame = frame.f_back

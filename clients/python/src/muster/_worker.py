@@ -223,7 +223,7 @@ class Worker:
         self._runs.add(run)
         run.add_done_callback(self._runs.discard)
 
-    def _free_slot(self, handler: "asyncio.Task[_End | None]") -> None:
+    def _free_slot(self, handler: asyncio.Task[_End | None]) -> None:
         self._handlers.discard(handler)
         if handler in self._stuck:
             self._stuck.remove(handler)
@@ -231,7 +231,7 @@ class Worker:
         self._return_slots()
         self._changed.set()
 
-    async def _run(self, attempt: Attempt, handler: "asyncio.Task[_End | None]") -> None:
+    async def _run(self, attempt: Attempt, handler: asyncio.Task[_End | None]) -> None:
         try:
             end = await conclude(attempt, handler)
             if not handler.done():
@@ -246,7 +246,7 @@ class Worker:
         if end is None and attempt.aborted.done() and isinstance(attempt.aborted.result(), LeaseLost):
             await _end_grace(attempt, handler)
 
-    def _check_stuck(self, handler: "asyncio.Task[_End | None]") -> None:
+    def _check_stuck(self, handler: asyncio.Task[_End | None]) -> None:
         if handler not in self._handlers:
             return
         self._stuck.add(handler)
@@ -320,7 +320,7 @@ async def handle(attempt: Attempt, offers: Mapping[str, Offer]) -> _End | None:
         attempt.operations.close()
 
 
-async def conclude(attempt: Attempt, handler: "asyncio.Task[_End | None]") -> _End | None:
+async def conclude(attempt: Attempt, handler: asyncio.Task[_End | None]) -> _End | None:
     """Waits until the attempt ends, and stores its output. Returns what to report, if the API has not ended it."""
     waits: list[asyncio.Future[Any]] = [handler, attempt.aborted]
     try:
@@ -349,7 +349,7 @@ async def conclude(attempt: Attempt, handler: "asyncio.Task[_End | None]") -> _E
     return end
 
 
-async def _wait_for_handler(attempt: Attempt, handler: "asyncio.Task[_End | None]") -> None:
+async def _wait_for_handler(attempt: Attempt, handler: asyncio.Task[_End | None]) -> None:
     """Reporting a timeout frees the task's limits and locks, but a thread continues until its function returns."""
     if (grace := attempt.task.get("grace_seconds", _CANCEL_GRACE if attempt.open_locks > 0 else None)) is None:
         return
@@ -357,7 +357,7 @@ async def _wait_for_handler(attempt: Attempt, handler: "asyncio.Task[_End | None
     await _outlast(attempt, handler, grace)
 
 
-async def _end_grace(attempt: Attempt, handler: "asyncio.Task[_End | None]") -> None:
+async def _end_grace(attempt: Attempt, handler: asyncio.Task[_End | None]) -> None:
     """A cancelled task keeps its limits, locks and order key until the API learns that its handler has returned."""
     await _outlast(attempt, handler, _CANCEL_GRACE)
     # The response is LEASE_LOST. If the request fails, the grace period ends anyway.
@@ -365,7 +365,7 @@ async def _end_grace(attempt: Attempt, handler: "asyncio.Task[_End | None]") -> 
         await attempt.call("release", {}, even_if_ended=True)
 
 
-async def _outlast(attempt: Attempt, handler: "asyncio.Task[_End | None]", grace: float) -> None:
+async def _outlast(attempt: Attempt, handler: asyncio.Task[_End | None], grace: float) -> None:
     """Waits for the handler. No other task may get its locks while it runs, so with locks the grace has no end."""
     if not (attempt.task.get("locks") or attempt.open_locks > 0):
         await asyncio.wait([handler], timeout=grace)

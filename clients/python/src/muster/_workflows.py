@@ -1,7 +1,5 @@
 """client.workflows: reads, pauses and forks workflows, and posts to their inboxes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime
@@ -13,7 +11,6 @@ from ._codec import decode
 from ._database import Transaction
 from ._json import present
 from ._paging import list_all
-from ._time import parse_instant
 from ._transport import idempotent, segment
 from ._untrusted import MarkedTransport
 
@@ -64,7 +61,7 @@ def _status_of(record: Mapping[str, Any]) -> WorkflowStatus:
         state=record["state"],
         version=record["version"],
         doing=[step["name"] for step in record["doing"]],
-        started_at=parse_instant(record["started_at"]),
+        started_at=datetime.fromisoformat(record["started_at"]),
     )
 
 
@@ -73,7 +70,7 @@ def _step_of(record: Mapping[str, Any]) -> StepRecord:
         number=record["number"],
         kind=record["kind"],
         name=record.get("name"),
-        at=parse_instant(record["at"]),
+        at=datetime.fromisoformat(record["at"]),
         stored_output=record.get("output"),
         error=record.get("error"),
         task=record.get("task"),

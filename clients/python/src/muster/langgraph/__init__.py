@@ -11,7 +11,7 @@ except ImportError as error:
     if not (error.name or "").startswith(("langgraph", "langchain_core")):
         raise
     raise ImportError(
-        "muster.langgraph needs LangGraph 1.3.6 or newer. Next: install Muster with its extra, as muster[langgraph]. "
+        "muster.langgraph needs LangGraph 1.3.7 or newer. Next: install Muster with its extra, as muster[langgraph]. "
         "If a newer LangGraph is installed, upgrade Muster."
     ) from error
 

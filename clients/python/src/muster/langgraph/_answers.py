@@ -23,7 +23,7 @@ def text_of(question: Interrupt) -> str:
         return question.value
     try:
         return json.dumps(plain(question.value), ensure_ascii=False, separators=(",", ":"))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return repr(question.value)
 
 

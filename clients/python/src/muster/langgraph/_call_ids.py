@@ -4,8 +4,6 @@ Tools put the id into the keys of their effects, so a reused id is replaced in t
 only on where the model was called, so a node that restarts gets the same one.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 from collections.abc import Mapping, Sequence

@@ -4,8 +4,6 @@ LangGraph numbers them in the order of their calls, and finds their results and 
 may call them in another order when its node runs again, and one customer's branch would receive another's approval.
 """
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import hashlib
@@ -82,5 +80,5 @@ def create_loop(run: GraphRun, create: Any, loop: Any, input: Any, *, config: An
 def _digest_of(input: Any) -> str | None:
     try:
         return hashlib.sha256(json.dumps(plain(input)).encode()).hexdigest()[:16]
-    except (TypeError, ValueError, RecursionError):
+    except TypeError, ValueError, RecursionError:
         return None

@@ -156,7 +156,7 @@ def _json_form(value: Any) -> Any:
         return base64.b64encode(value).decode()
     try:
         return plain(value)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         if hasattr(value, "model_dump"):
             return value.model_dump(by_alias=True)
         if hasattr(value, "tolist"):

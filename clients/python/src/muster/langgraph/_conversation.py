@@ -4,8 +4,6 @@ Each checkpoint is stored with the task, and then in the thread. The task's reco
 has ended, and outlasts the retention period of a thread. Invariant: a turn continues only while it is the latest.
 """
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 import time

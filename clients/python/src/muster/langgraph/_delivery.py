@@ -6,8 +6,6 @@ A node receives a refusal only if the code that leads to its question is unchang
 the question, so until it has read the refusal, it may begin only the effects that it had begun before it asked.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence

@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from langchain_core.embeddings import Embeddings
 
@@ -10,8 +9,6 @@ from .._attempt import Attempt, current_attempt, paying_attempt
 from .._model_calls import Model, ModelCall, Prices, Prompt, Usage, node_name
 from .._step_code import running_step
 from ._link import LinkedAttempt, is_on_loop, result_of, start
-
-T = TypeVar("T")
 
 
 class MeteredEmbeddings(Embeddings):
@@ -51,7 +48,7 @@ class MeteredEmbeddings(Embeddings):
             is_in_graph=node is not None,
         )
 
-    def _charged(self, texts: list[str], embed: Callable[[], T]) -> T:
+    def _charged[T](self, texts: list[str], embed: Callable[[], T]) -> T:
         if (attempt := paying_attempt(current_attempt.get())) is None:
             return embed()
         call = self._call(attempt, texts)
@@ -64,7 +61,7 @@ class MeteredEmbeddings(Embeddings):
         result_of(start(call.end(Usage())), attempt)
         return vectors
 
-    async def _charged_async(self, texts: list[str], embed: Callable[[], Awaitable[T]]) -> T:
+    async def _charged_async[T](self, texts: list[str], embed: Callable[[], Awaitable[T]]) -> T:
         if (attempt := paying_attempt(current_attempt.get())) is None:
             return await embed()
         call = self._call(attempt, texts)

@@ -103,7 +103,7 @@ class _Reader:
     def _tools_of(self, node: ToolNode) -> list[Any]:
         try:
             names = {call["name"] for call in node._parse_input(self._input)[0]}
-        except (ValueError, LookupError):  # A function passes it another input.
+        except ValueError, LookupError:  # A function passes it another input.
             names = set(node.tools_by_name)
         return [node.tools_by_name.get(name) for name in sorted(names)]
 

@@ -1,18 +1,13 @@
 """What the nodes and tools of a graph can do for its task."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any
+from typing import Any, Unpack
 
 from .._context import Context, SyncContext
 from .._options import TaskOptions
 from .._schema import schema_of
 from .._step_code import not_supported
 from ._run import GraphRun, current_graph
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 
 def task_context() -> Context:

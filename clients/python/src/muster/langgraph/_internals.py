@@ -19,7 +19,7 @@ from langgraph.types import Command
 from .._step_code import not_supported
 from ..errors import MusterError
 
-_TESTED = "1.3.6"
+_TESTED = "1.3.7"
 
 _FUNCTIONS: dict[Any, dict[str, str]] = {
     PregelLoop: {"accept_push": "self task write_idx call", "_first": "self", "_put_checkpoint": "self metadata"},

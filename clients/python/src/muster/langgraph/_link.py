@@ -11,15 +11,13 @@ import threading
 import weakref
 from collections.abc import Coroutine, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor, wait
-from typing import Any, TypeVar
+from typing import Any
 
 from .._attempt import Attempt
 from .._blocking import LoopThread
 from .._settings import Endpoint
 from .._transport import Transport
 from ..errors import LeaseLost, Suspended
-
-T = TypeVar("T")
 
 _POLL = 0.2
 _MAX_THREADS = 10_000
@@ -37,7 +35,7 @@ def _transport_of(pid: int, endpoint: Endpoint, retry_for: float) -> Transport:
     return Transport(endpoint, retry_for)
 
 
-def start(call: Coroutine[Any, Any, T]) -> Future[T]:
+def start[T](call: Coroutine[Any, Any, T]) -> Future[T]:
     """Runs the call with the caller's context variables."""
     with _starting:
         loop = _loop_of(os.getpid())
@@ -49,7 +47,7 @@ def transport_to(endpoint: Endpoint, retry_for: float) -> Transport:
     return _transport_of(os.getpid(), endpoint, retry_for)
 
 
-def result_of(future: Future[T], attempt: Attempt) -> T:
+def result_of[T](future: Future[T], attempt: Attempt) -> T:
     """Blocks, but raises once the attempt has ended: a call is retried for as long as the API is unavailable."""
     while not wait([future], timeout=_POLL).done:
         if attempt.stopped.is_set():

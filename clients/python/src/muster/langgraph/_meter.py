@@ -3,8 +3,6 @@
 Invariant: each call has exactly one Meter. LangChain adds that of the context to every run that has not inherited one.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextvars import ContextVar
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Follows a graph through LangChain's callbacks: its nodes, its tools and its stops."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any

@@ -3,8 +3,6 @@
 A graph resumes after its finished nodes, so their chunks outlast the attempt. A node that runs again replaces its own.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable, Iterable

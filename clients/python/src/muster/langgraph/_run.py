@@ -1,7 +1,5 @@
 """Runs a graph for one attempt: resumes it from its checkpoint, and delivers answers until it has finished."""
 
-from __future__ import annotations
-
 import asyncio
 import uuid
 from collections.abc import Callable, Iterable, Sequence

@@ -1,7 +1,5 @@
 """The runs of chains, tools and models that are in progress in a graph, and the node to which each belongs."""
 
-from __future__ import annotations
-
 import hashlib
 import threading
 from collections import Counter

@@ -1,12 +1,10 @@
 """LangGraph checkpointers that keep their threads in Muster's store."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator, Collection, Coroutine, Iterator, Mapping, Sequence
 from concurrent.futures import Future
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import (
@@ -30,7 +28,6 @@ from .._untrusted import MarkedTransport, ambient_headers
 from ._link import start, transport_to
 from ._values import Layout, Values, join, split
 
-T = TypeVar("T")
 Json = dict[str, Any]
 _Channels = dict[str, tuple[Any, Layout | None]]
 """The version and the value of each channel of a checkpoint."""
@@ -75,13 +72,13 @@ class Saver(BaseCheckpointSaver[int]):
         """Distinguishes the callers for whom one name means different threads."""
         return None
 
-    def _start(self, call: Coroutine[Any, Any, T]) -> Future[T]:
+    def _start[T](self, call: Coroutine[Any, Any, T]) -> Future[T]:
         return start(call)
 
-    def _wait(self, call: Coroutine[Any, Any, T]) -> T:
+    def _wait[T](self, call: Coroutine[Any, Any, T]) -> T:
         return self._start(call).result()
 
-    async def _await(self, call: Coroutine[Any, Any, T]) -> T:
+    async def _await[T](self, call: Coroutine[Any, Any, T]) -> T:
         return await asyncio.wrap_future(self._start(call))
 
     def with_allowlist(self, extra_allowlist: Collection[tuple[str, ...]]) -> Saver:

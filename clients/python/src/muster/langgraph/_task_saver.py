@@ -1,7 +1,5 @@
 """The checkpointer for one attempt of a task. The API rejects its calls once the attempt has ended."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import math
@@ -9,7 +7,7 @@ import threading
 from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
 from concurrent.futures import Future
 from contextlib import asynccontextmanager
-from typing import Any, TypeVar
+from typing import Any
 
 from langchain_core.runnables import RunnableConfig
 from langgraph._internal._constants import RETURN
@@ -21,8 +19,6 @@ from ._delivery import Delivery
 from ._link import LinkedAttempt, result_of, start
 from ._saver import Json, Place, Saver
 from ._values import Values
-
-T = TypeVar("T")
 
 _FAILURE = (ERROR, "__error_source_node__")
 _NOTE = "#note"
@@ -119,16 +115,16 @@ class TaskSaver(Saver):
     def forget_answers(self, namespace: str, checkpoint: str, task: str) -> Future[None]:
         return self._start(super()._write(Place(self._root.thread, namespace, checkpoint), [(RESUME, [])], task, ""))
 
-    def _start(self, call: Coroutine[Any, Any, T]) -> Future[T]:
+    def _start[T](self, call: Coroutine[Any, Any, T]) -> Future[T]:
         future = start(self._or_fail(call))
         self._pending.add(future)
         future.add_done_callback(self._pending.discard)
         return future
 
-    def _wait(self, call: Coroutine[Any, Any, T]) -> T:
+    def _wait[T](self, call: Coroutine[Any, Any, T]) -> T:
         return result_of(self._start(call), self._attempt)
 
-    async def _or_fail(self, call: Coroutine[Any, Any, T]) -> T:
+    async def _or_fail[T](self, call: Coroutine[Any, Any, T]) -> T:
         try:
             return await call
         except Exception as error:

@@ -3,8 +3,6 @@
 When the node runs again, because one call has failed, asked or waited, the calls that have finished are not repeated.
 """
 
-from __future__ import annotations
-
 import asyncio
 import copy
 import dataclasses

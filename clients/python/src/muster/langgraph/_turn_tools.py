@@ -1,7 +1,5 @@
 """Stores the result of each tool call in the thread, for the next turn if this one does not finish its step."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from concurrent.futures import Future

@@ -7,8 +7,8 @@ try:
     from pydantic_ai.durable_exec import DurableOperationBackend as _  # noqa: F401
 except ImportError as error:
     raise ImportError(
-        "muster.pydantic_ai needs Pydantic AI 2.84 or newer. Next: install Muster with its extra `pydantic-ai`, or "
-        "run: pip install 'pydantic-ai-slim>=2.84'"
+        "muster.pydantic_ai needs Pydantic AI 2.85 or newer. Next: install Muster with its extra `pydantic-ai`, or "
+        "run: pip install 'pydantic-ai-slim>=2.85'"
     ) from error
 
 from . import _ambient  # noqa: F401

@@ -18,7 +18,7 @@ class Call:
     """False if the caller iterates over the run, or has passed an object that the run updates."""
 
     @classmethod
-    def of(cls, agent: Agent[Any, Any], options: Mapping[str, Any], *, is_iterated: bool) -> "Call":
+    def of(cls, agent: Agent[Any, Any], options: Mapping[str, Any], *, is_iterated: bool) -> Call:
         return cls(
             options.get("output_type") or agent.output_type,
             [each.function for each in agent._output_validators],

@@ -6,7 +6,7 @@ from collections.abc import AsyncGenerator, Coroutine
 from contextlib import AsyncExitStack, asynccontextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from pydantic_ai import RunContext
 from pydantic_ai.exceptions import ModelAPIError, ModelHTTPError
@@ -25,8 +25,6 @@ from .._pools import is_pooled
 from .._step_code import running_step
 from ..errors import MusterError, RateLimited
 from ._messages import prompt_of, written_in
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -213,7 +211,7 @@ class _Metered(WrapperModel):
             made.append(Try(self.wrapped, outcome, charge, response))
 
 
-async def on_loop_of(attempt: Attempt, work: Coroutine[Any, Any, T]) -> T:
+async def on_loop_of[T](attempt: Attempt, work: Coroutine[Any, Any, T]) -> T:
     """run_sync() in a synchronous step has a loop of its own."""
     if asyncio.get_running_loop() is attempt.loop or is_pooled.get():
         return await work

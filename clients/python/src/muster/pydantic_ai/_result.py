@@ -31,7 +31,7 @@ def write_result(result: AgentRunResult[Any], given: Sequence[ModelMessage], nea
         values = encode([result.output, result.metadata, typed], _WHAT, near=near)
         text = json.dumps({"fields": fields, "values": values, "continues": omitted > 0})
         is_intact = len(text) <= MAX_CHARACTERS and read_result(text, given, near).all_messages() == messages
-    except (UnrecordableResult, ValueError):
+    except UnrecordableResult, ValueError:
         return None
     return text if is_intact else None
 

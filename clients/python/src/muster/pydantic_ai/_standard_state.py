@@ -15,7 +15,7 @@ class State(NamedTuple):
     restore: Callable[[Any, str], None]
 
 
-def _advance(counter: "itertools.count[Any]", state: str) -> None:
+def _advance(counter: itertools.count[Any], state: str) -> None:
     for _ in range(_MAX_COUNT):
         if repr(counter) == state:
             return

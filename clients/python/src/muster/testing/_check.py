@@ -1,7 +1,5 @@
 """Checks the workflows of an agent against exported histories, as `muster workflow check` does."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from contextlib import ExitStack

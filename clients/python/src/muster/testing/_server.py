@@ -1,7 +1,5 @@
 """Finds the `muster` program, and runs `muster test-server` as a child process."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex
@@ -11,12 +9,9 @@ import threading
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any, Self
 
 from ..errors import ApiUnavailable, InvalidConfig, error_of
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
 
 _GREETING = {"muster_test_server": 1}
 _START_TIMEOUT = 120

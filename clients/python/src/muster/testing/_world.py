@@ -1,7 +1,5 @@
 """The world of one test: its agents and fakes, its time, and its crashes."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import inspect
@@ -10,7 +8,7 @@ import time
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import Any, Self, overload
 
 from .. import _replays, _settings, _time
 from .._agent import Agent
@@ -21,11 +19,6 @@ from .._operating import Approval
 from .._time import Duration, milliseconds, seconds
 from ..errors import InvalidInput, Suspended, WaitTimeout
 from ._server import Server
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
-
-T = TypeVar("T")
 
 _PATIENCE = 5
 _TIMEOUT = 30
@@ -109,9 +102,9 @@ class AsyncWorld:
                 raise WaitTimeout(f"Time cannot be skipped, because the agents stay busy: {_work_of(activity)}.")
 
     @overload
-    async def until(self, condition: Callable[[], Awaitable[T]], *, timeout: Duration = ...) -> T: ...
+    async def until[T](self, condition: Callable[[], Awaitable[T]], *, timeout: Duration = ...) -> T: ...
     @overload
-    async def until(self, condition: Callable[[], T], *, timeout: Duration = ...) -> T: ...
+    async def until[T](self, condition: Callable[[], T], *, timeout: Duration = ...) -> T: ...
     async def until(self, condition: Callable[[], Any], *, timeout: Duration = _TIMEOUT) -> Any:
         """Skips time until the function returns a true value, and returns it. `timeout` is in real time."""
 
@@ -122,7 +115,7 @@ class AsyncWorld:
         return await self._until(check, _STILL_FALSE, timeout)
 
     @overload
-    async def result(self, task: str, returns: type[T], *, timeout: Duration = ...) -> T: ...
+    async def result[T](self, task: str, returns: type[T], *, timeout: Duration = ...) -> T: ...
     @overload
     async def result(self, task: str, returns: Any = ..., *, timeout: Duration = ...) -> Any: ...
     async def result(self, task: str, returns: Any = Any, *, timeout: Duration = _TIMEOUT) -> Any:
@@ -165,7 +158,7 @@ class AsyncWorld:
         """Crashes the next workflow that completes this step. The test fails if none does."""
         await self._control("crash_after", step=step)
 
-    async def _until(
+    async def _until[T](
         self, check: Callable[[], Awaitable[T]], problem: str, timeout: Duration, task: str | None = None
     ) -> T:
         give_up_at = time.monotonic() + seconds(timeout)
@@ -282,13 +275,13 @@ class World(Blocking[AsyncWorld]):
     crash = blocking(AsyncWorld.crash)
     crash_after = blocking(AsyncWorld.crash_after)
 
-    def until(self, condition: Callable[[], T], *, timeout: Duration = _TIMEOUT) -> T:
+    def until[T](self, condition: Callable[[], T], *, timeout: Duration = _TIMEOUT) -> T:
         """See AsyncWorld.until()."""
         # The condition may call the client, which shares this event loop.
         return self._wait(self._inner._until(lambda: in_thread(condition), _STILL_FALSE, timeout))
 
     @overload
-    def result(self, task: str, returns: type[T], *, timeout: Duration = ...) -> T: ...
+    def result[T](self, task: str, returns: type[T], *, timeout: Duration = ...) -> T: ...
     @overload
     def result(self, task: str, returns: Any = ..., *, timeout: Duration = ...) -> Any: ...
     def result(self, task: str, returns: Any = Any, *, timeout: Duration = _TIMEOUT) -> Any:
