@@ -44,7 +44,7 @@ const CLIENTS: Record<string, (cwd: string) => Promise<Client>> = {
   },
   async mvn(cwd) {
     cpSync(join(EXAMPLES, 'amqp/spring'), cwd, { recursive: true });
-    await exec('mvn', ['--batch-mode', '--quiet', 'dependency:copy-dependencies'], { cwd });
+    await exec('mvn', ['--batch-mode', '--quiet', 'enforcer:enforce', 'dependency:copy-dependencies'], { cwd });
     return withCommands(
       'java',
       '-XX:TieredStopAtLevel=1',
