@@ -163,7 +163,9 @@ def test_a_refusal_survives_the_failure_of_a_later_node(muster_world: World, sha
 
 THRESHOLDS = {
     "literal": "{limit}",
+    "slice": "len(range(1000)[:{limit}])",
     "global": "LIMIT",
+    "frozen": "min((lambda limits: limits.values())(frozen))",
     "entry": "LIMITS['refund']",
     "setting": "settings.limit",
     "function": "limit()",
@@ -172,6 +174,7 @@ THRESHOLDS = {
 }
 RELEASE = """
 LIMIT, LIMITS, settings = {limit}, dict(refund={limit}), SimpleNamespace(limit={limit})
+frozen = frozendict(refund={limit})
 def limit():
     return {limit}
 def refund(state, runtime):

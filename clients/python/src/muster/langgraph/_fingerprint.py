@@ -32,7 +32,7 @@ from ._threaded import closure_of
 
 _FRAMEWORKS = ("langgraph", "langchain", "langsmith", "deepagents", "muster")
 _LIBRARIES = tuple(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib"))
-_SCALARS = (str, bytes, Number, Enum, date, timedelta, type(None))
+_SCALARS = (str, bytes, Number, Enum, date, timedelta, slice, type(None))
 _WRAPPED = ("func", "afunc", "coroutine", "bound", "runnable")
 """The attributes in which LangChain's runnables and tools keep their code."""
 _MAX_DEPTH = 12
@@ -76,8 +76,10 @@ class _Reader:
             return _Part(repr(value))
         if isinstance(value, frozenset) or (is_constant and isinstance(value, set)):
             return _joined(sorted(self.read(each, depth) for each in value))
-        if isinstance(value, tuple) or (is_constant and isinstance(value, list | dict)):
-            return _joined(self.read(each, depth) for each in (value.items() if isinstance(value, dict) else value))
+        if isinstance(value, frozendict) or (is_constant and isinstance(value, dict)):
+            return _joined(self.read(each, depth) for each in value.items())
+        if isinstance(value, tuple) or (is_constant and isinstance(value, list)):
+            return _joined(self.read(each, depth) for each in value)
         if isinstance(value, Pregel):
             return _Part("graph", _Asks.SOMETIMES)
         if inspect.isfunction(value) or inspect.ismethod(value):
@@ -159,6 +161,8 @@ class _Reader:
         read = []
         for number, (step, part) in enumerate(zip(steps[:end], parts, strict=False)):
             operand = min(jumps[number], end) if number in jumps else step.argval
+            if step.opname == "CONVERT_VALUE":
+                operand = step.arg
             is_named = isinstance(operand, _SCALARS)
             is_needed = not is_certain or part.asks or values[number] is step.argval
             read.append(_Part(f"{step.opname} {is_named and operand!r} {is_needed and part.text}"))
@@ -172,19 +176,19 @@ def _loaded_by(steps: Sequence[dis.Instruction], shared: Mapping[str, Any], loca
     for number, step in enumerate(steps):
         kind, name, before = step.opname, step.argval, values[-1] if values else _UNKNOWN
         value = _UNKNOWN
-        if kind == "LOAD_CONST":
+        if kind in ("LOAD_CONST", "LOAD_COMMON_CONSTANT", "LOAD_SMALL_INT"):
             value = name
             if isinstance(name, str) and (isinstance(before, Mapping) or before is os.getenv):
                 is_assigned = steps[number + 1].opname in ("COPY", "STORE_SUBSCR")
                 entries: Any = os.environ if before is os.getenv else before
                 values[-1], value = _UNKNOWN, _UNKNOWN if is_assigned else entries.get(name)
-        elif kind in ("BINARY_SUBSCR", "BINARY_OP") and isinstance(before, Mapping):
+        elif kind == "BINARY_OP" and isinstance(before, Mapping):
             values[-1], value = _UNKNOWN, before
         elif not kind.startswith("LOAD_") or name in assigned:
             pass
         elif name == "interrupt":
             value = interrupt
-        elif kind in ("LOAD_ATTR", "LOAD_METHOD"):
+        elif kind == "LOAD_ATTR":
             is_lookup = name == "get" and isinstance(before, Mapping)
             if not (is_lookup and str(steps[number - 1].argval).isupper()):
                 values[-1] = _UNKNOWN
