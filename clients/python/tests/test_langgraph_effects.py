@@ -388,7 +388,7 @@ def test_the_next_turn_learns_what_an_open_call_has_done(muster_world: World) ->
     def refund() -> None:
         """Delegates, and fails the first time."""
         if not did:
-            did.append(clerk.invoke({"messages": [("user", "Refund")]})["messages"][-1].text)
+            did.append(clerk.invoke({"messages": [{"role": "user", "content": "Refund"}]})["messages"][-1].text)
             raise NonRetryable("broken")
 
     def turn() -> str:
@@ -425,7 +425,7 @@ def test_the_next_turn_learns_what_a_sub_agent_was_refused_and_has_lost(muster_w
     def refund() -> None:
         """Delegates, and fails the first time."""
         if not did:
-            did.append(clerk.invoke({"messages": [("user", "Refund")]})["messages"][-1].text)
+            did.append(clerk.invoke({"messages": [{"role": "user", "content": "Refund"}]})["messages"][-1].text)
             raise NonRetryable("broken")
 
     with deployed(create_agent(Provider(), [refund]), thread=lambda _: "ann"):
