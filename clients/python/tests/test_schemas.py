@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, make_dataclass
 from datetime import UTC, datetime
 from enum import Enum
-from typing import Annotated, Any, Literal
+from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 import pytest
 from pydantic import BaseModel, Field, TypeAdapter, ValidationError
@@ -17,6 +17,9 @@ from muster._json import dumps
 from muster._schema import schema_of
 from muster._signature import Signature
 from muster.errors import InvalidInput
+
+if TYPE_CHECKING:
+    from decimal import Decimal
 
 
 class Size(Enum):
@@ -99,6 +102,14 @@ def test_an_invalid_result_is_refused(returns: Any, value: object) -> None:
     f.__annotations__["return"] = returns
     with pytest.raises(InvalidInput, match="The result of 'f'"):
         call(f, {})
+
+
+def test_a_type_that_is_imported_only_for_checkers_does_not_hide_the_others() -> None:
+    def f(size: Size, price: Decimal) -> Decimal:
+        assert size is Size.SMALL
+        return price
+
+    assert call(f, {"size": "s", "price": "1.5"}) == "1.5"
 
 
 def test_a_handler_that_cannot_work_is_refused_when_it_is_defined() -> None:

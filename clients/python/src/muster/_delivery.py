@@ -10,7 +10,7 @@ from typing import Any
 
 from ._blocking import Blocking
 from ._client import AsyncClient, Client
-from ._hints import hints_of
+from ._hints import hints_of, signature_of
 from ._jobs import Jobs
 from ._middleware import HandlerCall, through_middleware
 from ._session import Session, survive
@@ -34,7 +34,7 @@ class Handler:
         self.name = function.__name__
         hints = hints_of(function, (AsyncClient, Client, *names_in_hints))
         self._is_async = is_async(function, Client in hints.values())
-        names = list(inspect.signature(function).parameters)
+        names = list(signature_of(function).parameters)
         client = AsyncClient if self._is_async else Client
         if len(names) not in (1, 2) or any(hints.get(name, client) is not client for name in names[1:]):
             raise TypeError(f"'{self.name}' must take one value, and optionally a {client.__name__} after it.")

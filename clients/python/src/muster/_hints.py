@@ -23,6 +23,11 @@ def hints_of(function: Callable[..., Any], known: Iterable[type] = ()) -> dict[s
     return _resolved(owner, module, assumed | closure_of(inner))
 
 
+def signature_of(function: Callable[..., Any], *, follow_wrapped: bool = True) -> inspect.Signature:
+    """By default, inspect.signature() raises NameError for an annotation that names an import under TYPE_CHECKING."""
+    return inspect.signature(function, follow_wrapped=follow_wrapped, annotation_format=Format.FORWARDREF)
+
+
 def innermost(function: Any) -> Any:
     """The function behind decorators, partial() and callable objects."""
     while isinstance(function := inspect.unwrap(function), functools.partial):

@@ -9,7 +9,7 @@ from typing import Any
 
 from ._attempt import is_exact
 from ._blocking import in_thread
-from ._hints import hints_of, innermost
+from ._hints import hints_of, innermost, signature_of
 from ._readings import Readings
 from ._schema import Constant, Schema, is_record, schema_of
 from ._transport import log
@@ -39,7 +39,7 @@ class Signature:
         self.is_async = is_async(function, context is not sync_context and sync_context in hints.values())
         # The code of a workflow must stay on the event loop.
         self._is_inline = inspect.iscoroutinefunction(function) or context is sync_context
-        self._parameters = list(inspect.signature(function).parameters.values())
+        self._parameters = list(signature_of(function).parameters.values())
         self._context: str | None = None
         wanted, other = (context, sync_context) if self.is_async else (sync_context, context)
         inputs = []

@@ -1,8 +1,9 @@
 """Refuses an option that would otherwise have no effect, and names the one that the caller may have meant."""
 
 import difflib
-import inspect
 from collections.abc import Callable, Collection, Iterable
+
+from ._hints import signature_of
 
 
 def unknown_option(given: Iterable[str], known: Collection[str]) -> str | None:
@@ -22,7 +23,7 @@ def refuse_unknown(given: Iterable[str], known: Collection[str]) -> None:
 
 def refuse_unknown_keywords(function: Callable[..., object], given: Iterable[str]) -> None:
     """Gives the TypeError of a call the same message as that of any other unknown option."""
-    parameters = inspect.signature(function).parameters.values()
+    parameters = signature_of(function).parameters.values()
     if not any(each.kind is each.VAR_KEYWORD for each in parameters):
         named = (each for each in parameters if each.kind in (each.KEYWORD_ONLY, each.POSITIONAL_OR_KEYWORD))
         refuse_unknown(given, [each.name for each in named if each.name != "self"])

@@ -18,6 +18,7 @@ from langgraph.pregel import Pregel
 from .._agent import Agent
 from .._classes import fields_of
 from .._context import Context
+from .._hints import signature_of
 from .._json import plain
 from .._model_calls import Prices
 from .._schema import schema_of
@@ -101,7 +102,7 @@ def _is_function_of_input(context: Any) -> bool:
         return False
     try:
         # A decorator may supply some arguments of the function that it wraps.
-        inspect.signature(context, follow_wrapped=False).bind(None)
+        signature_of(context, follow_wrapped=False).bind(None)
     except TypeError:
         return False
     except ValueError:

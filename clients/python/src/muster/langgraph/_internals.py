@@ -4,6 +4,7 @@ A version that lacks one is refused when a graph is offered. Otherwise it could 
 """
 
 import inspect
+from annotationlib import Format, get_annotations
 from collections.abc import Iterator
 from importlib.metadata import version
 from typing import Any
@@ -16,6 +17,7 @@ from langgraph.pregel._loop import PregelLoop
 from langgraph.pregel._runner import PregelRunner
 from langgraph.types import Command
 
+from .._hints import signature_of
 from .._step_code import not_supported
 from ..errors import MusterError
 
@@ -67,9 +69,10 @@ def _changed() -> Iterator[str]:
             if function is None or not _begins_with(function, expected.split()):
                 yield f"{owner.__name__}.{name}"
     for owner, fields in _FIELDS.items():
-        declared = {*inspect.get_annotations(owner), *inspect.unwrap(owner.__init__).__code__.co_names}
+        annotated = get_annotations(owner, format=Format.FORWARDREF)
+        declared = {*annotated, *inspect.unwrap(owner.__init__).__code__.co_names}
         yield from (f"{owner.__name__}.{name}" for name in fields.split() if name not in declared)
 
 
 def _begins_with(function: Any, parameters: list[str]) -> bool:
-    return list(inspect.signature(function).parameters)[: len(parameters)] == parameters
+    return list(signature_of(function).parameters)[: len(parameters)] == parameters
