@@ -15,13 +15,12 @@ concurrency:
 
 jobs:
   test:
-    name: Node ${{ matrix.node }}, ${{ matrix.script }}
+    name: ${{ matrix.script }}
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
-        node: [20, 22, 24]
         script:
           - test
           - test:integration -- --shard=1/4
@@ -30,7 +29,7 @@ jobs:
           - test:integration -- --shard=4/4
     # As root on Debian, the tests install their servers. --init reaps the processes that they kill.
     container:
-      image: node:${{ matrix.node }}-bookworm
+      image: python:3.15-bookworm
       options: --init --shm-size 2g
     steps:
       - uses: actions/checkout@v5
@@ -38,15 +37,21 @@ jobs:
           # The upgrade tests run earlier releases.
           fetch-depth: 0
           persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - run: npm run ${{ matrix.script }}
 
   release-files:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
-    container: node:24-bookworm
+    container: python:3.15-bookworm
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - run: npm run release:build

@@ -18,17 +18,26 @@ jobs:
       matrix:
         part: [fast, features, faults, adapters, interfaces, clusters, chaos, packaging]
     container:
-      image: node:24-bookworm
+      image: python:3.15-bookworm
       options: --init --shm-size 2g
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - if: matrix.part == 'packaging'
-        run: apt-get update && apt-get install -y --no-install-recommends maven default-jdk-headless
-      # Debian 12 has Go 1.19, which is too old for the example client.
+        uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - if: matrix.part == 'packaging'
+        uses: stCarolas/setup-maven@v5
+        with:
+          maven-version: 3.10.0
       - if: matrix.part == 'packaging'
         uses: actions/setup-go@v5
         with:
