@@ -10,12 +10,12 @@ import { KeyPoll } from '../base/redis/key-poll.js';
 import { remainderIn } from '../base/redis/remainder.js';
 import { type Clock, type Random, systemClock, systemRandom } from '../base/time/clock.js';
 import type { Values } from '../core/data/values/values.js';
-import { RedisFormatStore } from '../core/formats/redis-store.js';
+import { FormatStore } from '../core/formats/redis-store.js';
 import type { Chain } from '../core/journal/chain.js';
 import type { Journal } from '../core/journal/store.js';
 import type { Outbox } from '../core/ledger/outbox.js';
 import { type PendingWork, WORK_POLL_MS, type WorkKind, workIndexes } from '../core/pending-work.js';
-import { RedisBreakerStore } from '../core/policies/breakers/redis-store.js';
+import { BreakerStore } from '../core/policies/breakers/redis-store.js';
 import type { RetentionPolicy, RetentionStore } from '../core/ports/retention/store.js';
 import { RedisAgentStore } from '../core/registry/redis-store.js';
 import type { CoreStores, Reading } from '../core/stores.js';
@@ -24,16 +24,16 @@ import { brokerStateOf } from '../core/worker/outages/alarms.js';
 import type { AnswerCache } from '../integrations/ai/models/store.js';
 import type { ConversationStore } from '../integrations/chat/conversations/store.js';
 import type { GraphStore } from '../integrations/langgraph/graphs/store.js';
-import type { RiskStore } from '../modules/automation/autonomy/risk/store.js';
-import type { RoutingStore } from '../modules/automation/autonomy/routing/store.js';
-import type { AutonomyStore } from '../modules/automation/autonomy/store.js';
-import type { NotificationStore } from '../modules/automation/notifications/store.js';
-import type { TriggerStore } from '../modules/automation/triggers/store.js';
-import type { SyncStore } from '../modules/collaboration/coordination/store.js';
-import type { SessionStore } from '../modules/collaboration/sessions/store.js';
-import type { ThreadStore } from '../modules/collaboration/threads/store.js';
-import type { VoteStore } from '../modules/collaboration/votes/store.js';
-import type { ReplayStore } from '../modules/dead-letters/replays/store.js';
+import type { AutonomyStore } from '../modules/automation/autonomy/redis-store.js';
+import type { RiskStore } from '../modules/automation/autonomy/risk/redis-store.js';
+import type { RoutingStore } from '../modules/automation/autonomy/routing/redis-store.js';
+import type { NotificationStore } from '../modules/automation/notifications/redis-store.js';
+import type { TriggerStore } from '../modules/automation/triggers/redis-store.js';
+import type { SyncStore } from '../modules/collaboration/coordination/redis-store.js';
+import type { SessionStore } from '../modules/collaboration/sessions/redis-store.js';
+import type { ThreadStore } from '../modules/collaboration/threads/redis-store.js';
+import type { VoteStore } from '../modules/collaboration/votes/redis-store.js';
+import type { ReplayStore } from '../modules/dead-letters/replays/redis-store.js';
 import type { Archive } from '../modules/storage/archive/store.js';
 import { refusingArchived } from '../modules/storage/archive/without-postgres.js';
 import type { ConfigurationStore } from '../modules/storage/configuration/store.js';
@@ -41,11 +41,11 @@ import { RedisCommitMarks } from '../modules/storage/recovery/commit-marks.js';
 import { InstallationDatabase } from '../modules/storage/recovery/database.js';
 import { RedisRetentionStore } from '../modules/storage/retention/redis-store.js';
 import { DEFAULT_POLICY, following } from '../modules/storage/retention/rules.js';
-import type { GuestStore } from '../modules/tenancy/exposure/store.js';
+import type { GuestStore } from '../modules/tenancy/exposure/redis-store.js';
 import type { TenantData } from '../modules/tenancy/tenants/data/store.js';
 import type { AuditStore } from '../modules/views/audit/store.js';
 import type { OverviewStore } from '../modules/views/overview/store.js';
-import type { ThroughputStore } from '../modules/views/throughput/store.js';
+import type { ThroughputStore } from '../modules/views/throughput/redis-store.js';
 import type { Keys } from './catalog.js';
 import { redisPermissions } from './redis-permissions.js';
 
@@ -195,27 +195,27 @@ export function commonStores(connections: StoreConnections): Stores {
     retention,
     tasks: redisTaskStore(redis, subscriber, keys, following(retention, { hasPostgres })),
     schedules: atFirstUse(() => {
-      const { RedisScheduleStore } =
+      const { ScheduleStore } =
         require('../core/schedules/redis-store.js') as typeof import('../core/schedules/redis-store.js');
-      return new RedisScheduleStore(redis, keys, options);
+      return new ScheduleStore(redis, keys, options);
     }),
     limits: atFirstUse(() => {
-      const { RedisLimitStore } =
+      const { LimitStore } =
         require('../core/policies/limits/redis-store.js') as typeof import('../core/policies/limits/redis-store.js');
-      return new RedisLimitStore(redis, keys);
+      return new LimitStore(redis, keys);
     }),
     agents: new RedisAgentStore(redis, subscriber, keys, { clock, random }),
-    formats: new RedisFormatStore(redis, subscriber, keys, clock),
+    formats: new FormatStore(redis, subscriber, keys, clock),
     audits: atFirstUse(() => {
       const { RedisAuditStore } =
         require('../modules/views/audit/redis-store.js') as typeof import('../modules/views/audit/redis-store.js');
       return new RedisAuditStore(redis, keys);
     }),
-    breakers: new RedisBreakerStore(redis, subscriber, keys),
+    breakers: new BreakerStore(redis, subscriber, keys),
     locks: atFirstUse(() => {
-      const { RedisLockStore } =
+      const { LockStore } =
         require('../core/policies/locks/redis-store.js') as typeof import('../core/policies/locks/redis-store.js');
-      return new RedisLockStore(redis, subscriber, keys);
+      return new LockStore(redis, subscriber, keys);
     }),
     releases: atFirstUse(() => {
       const { RedisReleaseStore } =
@@ -223,9 +223,9 @@ export function commonStores(connections: StoreConnections): Stores {
       return new RedisReleaseStore(redis, keys);
     }),
     subscriptions: atFirstUse(() => {
-      const { RedisSubscriptionStore } =
+      const { SubscriptionStore } =
         require('../core/messaging/subscriptions/redis-store.js') as typeof import('../core/messaging/subscriptions/redis-store.js');
-      return new RedisSubscriptionStore(redis, keys);
+      return new SubscriptionStore(redis, keys);
     }),
     relays: atFirstUse(() => {
       const { redisRelayStore } =
@@ -238,14 +238,14 @@ export function commonStores(connections: StoreConnections): Stores {
       return new RedisDeadLetterStore(redis, keys);
     }),
     replays: atFirstUse(() => {
-      const { RedisReplayStore } =
+      const { ReplayStore } =
         require('../modules/dead-letters/replays/redis-store.js') as typeof import('../modules/dead-letters/replays/redis-store.js');
-      return new RedisReplayStore(redis, keys);
+      return new ReplayStore(redis, keys);
     }),
     sessions: atFirstUse(() => {
-      const { RedisSessionStore } =
+      const { SessionStore } =
         require('../modules/collaboration/sessions/redis-store.js') as typeof import('../modules/collaboration/sessions/redis-store.js');
-      return new RedisSessionStore(redis, keys, options);
+      return new SessionStore(redis, keys, options);
     }),
     graphs: atFirstUse(() => {
       const { RedisGraphStore } =
@@ -302,9 +302,9 @@ export function commonStores(connections: StoreConnections): Stores {
       }),
     }),
     blobIndex: atFirstUse(() => {
-      const { RedisBlobIndex } =
+      const { BlobIndex } =
         require('../core/data/blobs/redis-store.js') as typeof import('../core/data/blobs/redis-store.js');
-      return new RedisBlobIndex(redis, keys);
+      return new BlobIndex(redis, keys);
     }),
     answers: atFirstUse(() => {
       const { RedisAnswerCache } =
@@ -332,14 +332,14 @@ export function commonStores(connections: StoreConnections): Stores {
     outageWaits: redisExpiringStore(redis, keys.prefix, keys.outageWait, 'outages'),
     returnAddresses: redisExpiringStore(redis, keys.prefix, keys.returnAddress, 'requests'),
     votes: atFirstUse(() => {
-      const { RedisVoteStore } =
+      const { VoteStore } =
         require('../modules/collaboration/votes/redis-store.js') as typeof import('../modules/collaboration/votes/redis-store.js');
-      return new RedisVoteStore(redis, subscriber, keys, options);
+      return new VoteStore(redis, subscriber, keys, options);
     }),
     syncs: atFirstUse(() => {
-      const { RedisSyncStore } =
+      const { SyncStore } =
         require('../modules/collaboration/coordination/redis-store.js') as typeof import('../modules/collaboration/coordination/redis-store.js');
-      return new RedisSyncStore(redis, subscriber, keys, options);
+      return new SyncStore(redis, subscriber, keys, options);
     }),
     workflows: atFirstUse(() => {
       const { RedisWorkflowStore } =
@@ -354,49 +354,49 @@ export function commonStores(connections: StoreConnections): Stores {
       return new JoinedWorkflowStore(new PostgresWorkflowStore(postgres), inRedis, remainder);
     }),
     threads: atFirstUse(() => {
-      const { RedisThreadStore } =
+      const { ThreadStore } =
         require('../modules/collaboration/threads/redis-store.js') as typeof import('../modules/collaboration/threads/redis-store.js');
-      return new RedisThreadStore(redis, subscriber, keys, options);
+      return new ThreadStore(redis, subscriber, keys, options);
     }),
     throughput: atFirstUse(() => {
-      const { RedisThroughputStore } =
+      const { ThroughputStore } =
         require('../modules/views/throughput/redis-store.js') as typeof import('../modules/views/throughput/redis-store.js');
-      return new RedisThroughputStore(redis, keys, clock);
+      return new ThroughputStore(redis, keys, clock);
     }),
     autonomy: atFirstUse(() => {
-      const { RedisAutonomyStore } =
+      const { AutonomyStore } =
         require('../modules/automation/autonomy/redis-store.js') as typeof import('../modules/automation/autonomy/redis-store.js');
-      return new RedisAutonomyStore(redis, keys);
+      return new AutonomyStore(redis, keys);
     }),
     risks: atFirstUse(() => {
-      const { RedisRiskStore } =
+      const { RiskStore } =
         require('../modules/automation/autonomy/risk/redis-store.js') as typeof import('../modules/automation/autonomy/risk/redis-store.js');
-      return new RedisRiskStore(redis, keys);
+      return new RiskStore(redis, keys);
     }),
     guests: atFirstUse(() => {
-      const { RedisGuestStore } =
+      const { GuestStore } =
         require('../modules/tenancy/exposure/redis-store.js') as typeof import('../modules/tenancy/exposure/redis-store.js');
-      return new RedisGuestStore(redis, keys);
+      return new GuestStore(redis, keys);
     }),
     routing: atFirstUse(() => {
-      const { RedisRoutingStore } =
+      const { RoutingStore } =
         require('../modules/automation/autonomy/routing/redis-store.js') as typeof import('../modules/automation/autonomy/routing/redis-store.js');
-      return new RedisRoutingStore(redis, keys);
+      return new RoutingStore(redis, keys);
     }),
     triggers: atFirstUse(() => {
-      const { RedisTriggerStore } =
+      const { TriggerStore } =
         require('../modules/automation/triggers/redis-store.js') as typeof import('../modules/automation/triggers/redis-store.js');
-      return new RedisTriggerStore(redis, keys);
+      return new TriggerStore(redis, keys);
     }),
     notifications: atFirstUse(() => {
-      const { RedisNotificationStore } =
+      const { NotificationStore } =
         require('../modules/automation/notifications/redis-store.js') as typeof import('../modules/automation/notifications/redis-store.js');
-      return new RedisNotificationStore(redis, keys);
+      return new NotificationStore(redis, keys);
     }),
     mismatches: atFirstUse(() => {
-      const { RedisMismatchStore } =
+      const { MismatchStore } =
         require('../core/workflows/mismatches/redis-store.js') as typeof import('../core/workflows/mismatches/redis-store.js');
-      return new RedisMismatchStore(redis, keys);
+      return new MismatchStore(redis, keys);
     }),
     overviews: atFirstUse(() => {
       const { RedisOverviewStore } =

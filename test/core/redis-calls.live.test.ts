@@ -12,7 +12,7 @@ import { keysFor } from '../../src/app/catalog.js';
 import { openRedis } from '../../src/base/redis/client.js';
 import { KeyPoll } from '../../src/base/redis/key-poll.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import { RedisLimitStore } from '../../src/core/policies/limits/redis-store.js';
+import { LimitStore } from '../../src/core/policies/limits/redis-store.js';
 import { redisTaskStore } from '../../src/core/tasks/redis-store.js';
 import { type Services, startServices } from '../../src/interfaces/local/services.js';
 import { scripted, toolOf } from '../integrations/ai/scripted.js';
@@ -140,7 +140,7 @@ function quietStores() {
   const options = { now: () => Date.UTC(2026, 0, 1) };
   return {
     tasks: redisTaskStore(w.redis, w.redis, keys, options),
-    limits: new RedisLimitStore(w.redis, keys, options),
+    limits: new LimitStore(w.redis, keys, options),
   };
 }
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { Redis } from 'ioredis';
 import { keysFor } from '../../src/app/catalog.js';
 import { openRedis } from '../../src/base/redis/client.js';
-import { RedisLockStore } from '../../src/core/policies/locks/redis-store.js';
+import { LockStore } from '../../src/core/policies/locks/redis-store.js';
 import type { LockRequest, NoticeConnection } from '../../src/core/policies/locks/store.js';
 import { type Services, startServices } from '../../src/interfaces/local/services.js';
 import { eventually } from '../support/eventually.js';
@@ -24,14 +24,14 @@ afterAll(async () => {
   await Promise.all(servers.map((server) => server.stop()));
 });
 
-async function start(name: string): Promise<{ redis: Redis; store: RedisLockStore; url: URL; server: Services }> {
+async function start(name: string): Promise<{ redis: Redis; store: LockStore; url: URL; server: Services }> {
   const directory = mkdtempSync(join(tmpdir(), `muster-${name}-`));
   const server = await startServices({ directory, rabbitmq: false });
   servers.push(server);
   const open = () => openRedis({ url: server.redisUrl!, name });
   const [redis, subscriber] = await Promise.all([open(), open()]);
   connections.push(redis, subscriber);
-  return { redis, store: new RedisLockStore(redis, subscriber, keys), url: new URL(server.redisUrl!), server };
+  return { redis, store: new LockStore(redis, subscriber, keys), url: new URL(server.redisUrl!), server };
 }
 
 const question = (ticket: string, lock: string): LockRequest => ({
@@ -86,7 +86,7 @@ it('detects a restart when scripts may not call INFO, without false positives', 
   servers.push(server);
   const redis = await openRedis({ url: `redis://app:secret@${new URL(server.redisUrl!).host}`, name: 'app' });
   connections.push(redis);
-  const store = new RedisLockStore(redis, redis, keys);
+  const store = new LockStore(redis, redis, keys);
   for (let n = 0; n < 200; n++)
     expect(await store.acquire(question(`t${n}`, `env:${n}`))).toMatchObject({ outcome: 'held' });
   await server.killRedis();

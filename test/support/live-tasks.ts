@@ -4,9 +4,9 @@ import type { Redis } from 'ioredis';
 import type { Keys } from '../../src/app/catalog.js';
 import { agentOf } from '../../src/base/instances.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
-import { RedisLimitStore } from '../../src/core/policies/limits/redis-store.js';
-import { RedisLockStore } from '../../src/core/policies/locks/redis-store.js';
-import { RedisScheduleStore } from '../../src/core/schedules/redis-store.js';
+import { LimitStore } from '../../src/core/policies/limits/redis-store.js';
+import { LockStore } from '../../src/core/policies/locks/redis-store.js';
+import { ScheduleStore } from '../../src/core/schedules/redis-store.js';
 import type { TaskStore } from '../../src/core/stores.js';
 import { redisTaskStore } from '../../src/core/tasks/redis-store.js';
 import { deleteKeys } from './delete-keys.js';
@@ -18,9 +18,9 @@ export interface LiveTasks {
   readonly keys: Keys;
   readonly clock: ManualClock;
   readonly store: TaskStore;
-  readonly schedules: RedisScheduleStore;
-  readonly limits: RedisLimitStore;
-  readonly locks: RedisLockStore;
+  readonly schedules: ScheduleStore;
+  readonly limits: LimitStore;
+  readonly locks: LockStore;
   /** Simulates another process on the same tasks, with its own connections. */
   another(): Promise<TaskStore>;
   /** Closed with the world. */
@@ -74,9 +74,9 @@ export async function liveTasks(
     keys,
     clock,
     store: await another(),
-    schedules: new RedisScheduleStore(redis, keys, { ...options, now: () => clock.now() }),
-    limits: new RedisLimitStore(redis, keys, { now: () => clock.now() }),
-    locks: new RedisLockStore(redis, redis, keys, { now: () => clock.now() }),
+    schedules: new ScheduleStore(redis, keys, { ...options, now: () => clock.now() }),
+    limits: new LimitStore(redis, keys, { now: () => clock.now() }),
+    locks: new LockStore(redis, redis, keys, { now: () => clock.now() }),
     another,
     connect,
     over,

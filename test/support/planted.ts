@@ -1,7 +1,7 @@
 // Injects drift for each audit rule. Each case needs its own task in a specific state.
 import type { Redis } from 'ioredis';
 import type { Keys } from '../../src/app/catalog.js';
-import type { LimitStore } from '../../src/core/policies/limits/store.js';
+import type { LimitStore } from '../../src/core/policies/limits/redis-store.js';
 import type { RuleName } from '../../src/modules/views/audit/rules/invariants.js';
 import { retry, type Stage } from './task-stage.js';
 

@@ -2,13 +2,13 @@
 // on two servers and shrunk.
 
 import { type Reply, runScript } from '../../src/base/redis/script.js';
-import type { LimitStore } from '../../src/core/policies/limits/store.js';
+import type { LimitStore } from '../../src/core/policies/limits/redis-store.js';
 import type { Reviewed } from '../../src/core/ports/retention/contract.js';
 import type { Settlement } from '../../src/core/queue/attempt/store.js';
 import { chunkRun, runHead } from '../../src/core/queue/submit/arguments.js';
 import type { NewRun, NewTask, SubmitContext } from '../../src/core/queue/submit/store.js';
 import { readyTasks } from '../../src/core/queue/task/answers.js';
-import type { ScheduleStep, ScheduleStore } from '../../src/core/schedules/store.js';
+import type { ScheduleStep, ScheduleStore } from '../../src/core/schedules/redis-store.js';
 import type { TaskStore } from '../../src/core/stores.js';
 import type { LiveTasks } from './live-tasks.js';
 import { taskScriptNamed } from './task-scripts.js';

@@ -7,7 +7,7 @@ import { underBreaker } from '../policies/breakers/dependency-call.js';
 import { spend } from '../policies/budgets/spend.js';
 import type { BudgetStore } from '../policies/budgets/store.js';
 import { announceStop } from '../policies/budgets/tasks/gate.js';
-import type { LimitStore } from '../policies/limits/store.js';
+import type { LimitStore } from '../policies/limits/redis-store.js';
 import type { TaskLookup } from '../queue/task/lookup.js';
 import type { EffectStore } from '../tasks/effects/store.js';
 import type { TaskListing } from '../tasks/queries/store.js';

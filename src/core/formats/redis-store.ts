@@ -1,4 +1,4 @@
-// The FormatStore on Redis. Every version subscribes to the channel of its instance, and this one also to a channel
+// The store of formats. Every version subscribes to the channel of its instance, and this one also to a channel
 // that names its format. Subscriptions end with their process, need no memory, and outlive a loss of data.
 import type { Redis } from 'ioredis';
 import { keepsStoreConnection } from '../../base/instances.js';
@@ -6,14 +6,14 @@ import { Channels } from '../../base/redis/channels.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { type Cancel, type Clock, systemClock } from '../../base/time/clock.js';
 import type { CoreKeys } from '../catalog.js';
-import type { FormatStore, Reader } from './store.js';
+import type { Reader } from './store.js';
 
 /** A process that disappeared counts for this long, in ms. Longer than the 2 s between two attempts to reconnect. */
 export const RECONNECT_MS = 5000;
 /** What behind() reports in place of the processes that it cannot list. */
 export const UNLISTED = 'processes that this Redis user may not list';
 
-export class RedisFormatStore implements FormatStore {
+export class FormatStore {
   readonly #redis: Redis;
   readonly #keys: CoreKeys;
   readonly #clock: Clock;
@@ -22,6 +22,7 @@ export class RedisFormatStore implements FormatStore {
   readonly #seen = new Map<string, Reader & { readonly at: number }>();
   #reconnectedAt = Number.NEGATIVE_INFINITY;
 
+  /** @internal */
   constructor(redis: Redis, subscriber: Redis, keys: CoreKeys, clock: Clock = systemClock) {
     this.#redis = redis;
     this.#keys = keys;
@@ -29,6 +30,7 @@ export class RedisFormatStore implements FormatStore {
     this.#channels = new Channels(subscriber, () => []);
   }
 
+  /** Registers the newest format that an instance reads, until it cancels or disconnects. */
   async register(instance: string, format: number): Promise<Cancel> {
     const onReconnect = (): void => {
       this.#reconnectedAt = this.#clock.monotonic();
@@ -53,6 +55,7 @@ export class RedisFormatStore implements FormatStore {
     return channels?.map((channel) => channel.slice(family.length));
   }
 
+  /** The connected processes, by name. undefined: this Redis user may not list them. */
   async readers(): Promise<readonly Reader[] | undefined> {
     const names = await this.#channelNames();
     if (names === undefined) return undefined;
@@ -66,6 +69,10 @@ export class RedisFormatStore implements FormatStore {
     return [...formats.keys()].sort().map((name) => ({ name, format: formats.get(name) }));
   }
 
+  /**
+   * The names of the processes that are not known to read this format, including those that may be reconnecting. The
+   * format may be written only if there are none.
+   */
   async behind(format: number): Promise<readonly string[]> {
     const [readers, leased] = await Promise.all([this.readers(), this.#leased()]);
     if (readers === undefined) return [UNLISTED];

@@ -26,9 +26,9 @@ import {
   validateSchedule,
 } from './prepare.js';
 import { momentAfter, momentsAfter } from './recurrence.js';
+import type { StoredSchedule } from './redis-store.js';
 import { countBetween, holdingStep, recurrenceOf } from './rules.js';
 import { announceFired } from './scheduler.js';
-import type { StoredSchedule } from './store.js';
 
 /** Recurring tasks, as `client.schedules`. See docs/guides/scheduling.md. */
 export class Schedules {

@@ -12,8 +12,8 @@ import { type Limits, prepareTask } from '../queue/submit/prepare.js';
 import type { NewTask } from '../queue/submit/store.js';
 import { type Schedule, type ScheduleSpec, scheduleSpec } from './contract.js';
 import { momentAfter, recurrenceProblem } from './recurrence.js';
+import type { ScheduleStore, StoredSchedule } from './redis-store.js';
 import { recurrenceOf, scheduledTaskId } from './rules.js';
-import type { ScheduleStore, StoredSchedule } from './store.js';
 
 /** Throws INVALID_INPUT for invalid fields, a cron expression that is invalid or never fires, or an oversized task. */
 export function validateSchedule(

@@ -1,7 +1,7 @@
 // Decides which occurrence of a due schedule fires, which are skipped, and when the schedule is next due.
 import type { ScheduleSpec } from './contract.js';
 import { momentAfter, momentsUpTo, type Recurrence } from './recurrence.js';
-import type { ScheduleStep, StoredSchedule } from './store.js';
+import type { ScheduleStep, StoredSchedule } from './redis-store.js';
 
 /** With catch_up 'none', an occurrence this late still fires. That leaves time for a manager failover. */
 export const GRACE_MS = 30_000;

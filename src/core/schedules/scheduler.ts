@@ -13,8 +13,8 @@ import type { Limits } from '../queue/submit/prepare.js';
 import type { NewTask } from '../queue/submit/store.js';
 import type { TaskBackup } from '../queue/task/backup.js';
 import { prepareScheduled, scheduleDigest, scheduledBudget } from './prepare.js';
+import type { FireAnswer, ScheduleStep, ScheduleStore, StoredSchedule } from './redis-store.js';
 import { decideSchedule, holdingStep, MAX_HELD, mustCatchUp, scheduledTaskId, tasksOf } from './rules.js';
-import type { FireAnswer, ScheduleStep, ScheduleStore, StoredSchedule } from './store.js';
 import { ScheduledTrees } from './trees.js';
 
 const LOOP = 'schedules';

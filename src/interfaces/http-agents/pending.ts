@@ -8,9 +8,9 @@ import type { Cancel } from '../../base/time/clock.js';
 import type { Vote } from '../../core/ports/votes/contract.js';
 import type { MessageRecord } from '../../modules/collaboration/threads/contract.js';
 import { toMessage } from '../../modules/collaboration/threads/records.js';
-import type { UnreadCursor } from '../../modules/collaboration/threads/store.js';
+import type { UnreadCursor } from '../../modules/collaboration/threads/redis-store.js';
 import { toVote } from '../../modules/collaboration/votes/client.js';
-import type { StoredVote } from '../../modules/collaboration/votes/store.js';
+import type { StoredVote } from '../../modules/collaboration/votes/redis-store.js';
 
 const PAGE_SIZE = 100;
 

@@ -1,8 +1,8 @@
 // Groups dead letters by failure and reports what changed since their capabilities last succeeded. Also counts them by
 // capability, reason and age.
 
+import type { BreakerStore } from '../../core/policies/breakers/redis-store.js';
 import { fleetBreaker, tenantBreaker } from '../../core/policies/breakers/rules.js';
-import type { BreakerStore } from '../../core/policies/breakers/store.js';
 import { schemaDigest } from '../../core/queue/dead-letters/last-success.js';
 import type { Tally, TallyQuery } from '../../core/queue/dead-letters/store.js';
 import { Ancestry } from '../../core/tasks/replay/ancestry.js';

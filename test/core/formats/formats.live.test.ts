@@ -3,7 +3,7 @@ import type { Redis } from 'ioredis';
 import { keysFor } from '../../../src/app/catalog.js';
 import { openRedis } from '../../../src/base/redis/client.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
-import { RECONNECT_MS, RedisFormatStore, UNLISTED } from '../../../src/core/formats/redis-store.js';
+import { FormatStore, RECONNECT_MS, UNLISTED } from '../../../src/core/formats/redis-store.js';
 import { formatProblems } from '../../../src/core/formats/rules.js';
 import { eventually } from '../../support/eventually.js';
 import { sharedRedisUrl } from '../../support/shared-servers.js';
@@ -57,7 +57,7 @@ it('reports no problem in an installation without PostgreSQL', async () => {
 
 it('counts a disconnected process until it could have reconnected, or as long as it has a lease', async () => {
   const clock = new ManualClock();
-  const formats = new RedisFormatStore(w.redis, await connection(), keysFor(w.keyPrefix), clock);
+  const formats = new FormatStore(w.redis, await connection(), keysFor(w.keyPrefix), clock);
   const client = await releasedClient('billing-abc123');
   await w.client.instance.ports.agents.beat('manager-abc123', 60_000);
   expect(await formats.behind(2)).toEqual(['billing-abc123', 'manager-abc123']);
@@ -76,7 +76,7 @@ it('holds every format back if its Redis user may not list the processes', async
   try {
     const url = Object.assign(new URL(sharedRedisUrl()), { username: w.prefix, password: 'secret' });
     const redis = await connection(url.href);
-    const formats = new RedisFormatStore(redis, redis, keysFor(w.keyPrefix));
+    const formats = new FormatStore(redis, redis, keysFor(w.keyPrefix));
     expect(await formats.behind(3)).toEqual([UNLISTED]);
     expect(formatProblems(await formats.readers(), true)).toMatchObject([{ next: 'muster access apply' }]);
   } finally {

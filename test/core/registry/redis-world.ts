@@ -4,7 +4,7 @@
 import type { Redis } from 'ioredis';
 import { PRIORITIES, type PriorityClass } from '../../../src/base/priority.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
-import { RedisBreakerStore } from '../../../src/core/policies/breakers/redis-store.js';
+import { BreakerStore } from '../../../src/core/policies/breakers/redis-store.js';
 import { RedisAgentStore } from '../../../src/core/registry/redis-store.js';
 import { openStoreRedis } from '../../support/store-server.js';
 import { testKeys } from '../../support/test-keys.js';
@@ -52,7 +52,7 @@ export async function liveWorld() {
     connect: async (instance: string) => void (await channels.subscribe(keys.instanceChannel(instance))),
     cut: async (instance: string) => void (await channels.unsubscribe(keys.instanceChannel(instance))),
     breakers: (names: readonly string[], forMs: number) =>
-      openAll(new RedisBreakerStore(redis, channels, keys, { now: () => clock.now() }), names, forMs),
+      openAll(new BreakerStore(redis, channels, keys, { now: () => clock.now() }), names, forMs),
     close: async () => {
       const left = await redis.keys(`${keys.prefix}*`);
       if (left.length > 0) await redis.del(...left);

@@ -1,7 +1,7 @@
 // Harness for the AgentStore suites: a registry with a manual clock, and agent cards.
 
 import type { PriorityClass } from '../../../src/base/priority.js';
-import type { BreakerStore } from '../../../src/core/policies/breakers/store.js';
+import type { BreakerStore } from '../../../src/core/policies/breakers/redis-store.js';
 import type { AgentCard, AgentRecord } from '../../../src/core/registry/contract.js';
 import type { AgentStore } from '../../../src/core/registry/store.js';
 

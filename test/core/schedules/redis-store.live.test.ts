@@ -1,5 +1,5 @@
 // Runs the ScheduleStore contract tests on Redis.
-import { RedisScheduleStore } from '../../../src/core/schedules/redis-store.js';
+import { ScheduleStore } from '../../../src/core/schedules/redis-store.js';
 import { liveTasks } from '../../support/live-tasks.js';
 import { testScheduleStore } from './store.suite.js';
 
@@ -10,7 +10,7 @@ testScheduleStore(async () => {
     another: live.another,
     schedules: live.schedules,
     anotherScheduler: async () =>
-      new RedisScheduleStore(await live.connect('scheduler'), live.keys, { now: () => live.clock.now() }),
+      new ScheduleStore(await live.connect('scheduler'), live.keys, { now: () => live.clock.now() }),
     now: () => live.clock.now(),
     pass: (ms) => live.clock.advance(ms),
     register: live.register,

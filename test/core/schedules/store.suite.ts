@@ -2,7 +2,7 @@
 
 import { MAX_PER_ORDER_KEY } from '../../../src/core/queue/submit/rules/order.js';
 import type { ScheduleSpec } from '../../../src/core/schedules/contract.js';
-import type { ScheduleStep, ScheduleStore } from '../../../src/core/schedules/store.js';
+import type { ScheduleStep, ScheduleStore } from '../../../src/core/schedules/redis-store.js';
 import { aContext, aRunOf, aTask, Stage, type TaskStoreWorld } from '../../support/task-stage.js';
 
 export interface ScheduleStoreWorld extends TaskStoreWorld {

@@ -25,7 +25,7 @@ import { MAX_BYTES } from '../../../src/core/workflows/histories/store.js';
 import { agent, connect } from '../../../src/index.js';
 import { ManualWorld } from '../../../src/interfaces/testing/index.js';
 import { SESSION } from '../../../src/modules/collaboration/sessions/keys.js';
-import { SESSION_LIMITS } from '../../../src/modules/collaboration/sessions/store.js';
+import { SESSION_LIMITS } from '../../../src/modules/collaboration/sessions/redis-store.js';
 import { addAnswered, named } from '../../integrations/chat/conversations/stored.js';
 import { fromGitHub, GITHUB, useSecrets } from '../../modules/automation/triggers/deliveries.js';
 import { Documented, type Given } from '../../support/documented.js';

@@ -21,7 +21,8 @@ import {
 } from './errors.js';
 import { openBlobStore } from './open.js';
 import { DISPUTED, generationOf, markerText, PROBATION_MS, standingOf } from './ownership.js';
-import type { BlobIndex, BlobLocation, BlobStore } from './store.js';
+import type { BlobIndex } from './redis-store.js';
+import type { BlobLocation, BlobStore } from './store.js';
 
 const markerKey = (id: string): string => `${id}/store.txt`;
 

@@ -1,4 +1,4 @@
-// The two stores behind blobs: one for the bytes, and an index that lists the blobs of each tree.
+// The interface of the stores for the bytes of blobs, and the records of the index in redis-store.ts.
 
 /**
  * Bytes by key: a directory, a bucket or memory. Failures of the store reject with STORE_UNAVAILABLE, including those
@@ -47,31 +47,3 @@ export interface DueTree {
 
 /** 'unknown': the tree is absent, but may have been lost rather than deleted. */
 export type TreeUse = 'used' | 'gone' | 'unknown';
-
-/**
- * A `root` is the root of a tree, or the id of a workflow history, which counts as a tree of its own.
- *
- * A blob is added to the index before it is written, and only indexed blobs are ever deleted. So a crashed writer leaves
- * no orphan, and neither the loss of the index nor another installation in the same bucket causes a deletion.
- */
-export interface BlobIndex {
-  location(): Promise<BlobLocation | undefined>;
-  /**
-   * Stores `to`, unless the stored location has a higher generation, or an id that is neither its own nor `replaces`.
-   * Resolves with the stored location.
-   */
-  setLocation(to: BlobLocation, replaces?: string): Promise<BlobLocation>;
-  /** The run_id of the Redis process, and its time in epoch ms. */
-  server(): Promise<{ readonly process: string; readonly now: number }>;
-  /** Counts as a use of the tree. */
-  add(root: string, key: string): Promise<void>;
-  /** The trees whose check is due, the longest overdue first. */
-  due(limit: number): Promise<readonly DueTree[]>;
-  /**
-   * Records a check, and schedules the next. A tree with referrers counts as 'used'. If the tree has been 'gone' for CHECK_INTERVAL_MS, with no other result and
-   * no add() in between, resolves with keys to delete, and the tree stays due.
-   */
-  record(root: string, use: TreeUse): Promise<readonly string[]>;
-  /** Removes deleted blobs, and the tree with its last blob. */
-  remove(root: string, keys: readonly string[]): Promise<void>;
-}

@@ -12,8 +12,8 @@ import {
 } from '../../policies/breakers/capability.js';
 import type { BreakerLimits } from '../../policies/breakers/contract.js';
 import { type CountedResult, isCounted } from '../../policies/breakers/counted.js';
+import type { Probe } from '../../policies/breakers/redis-store.js';
 import { Repeats } from '../../policies/breakers/repeats.js';
-import type { Probe } from '../../policies/breakers/store.js';
 
 export interface RequestBreakersDeps {
   readonly breakers: Breakers;

@@ -6,8 +6,8 @@ import { errorRecord } from '../../../base/errors/record.js';
 import type { CoreInstance } from '../../instance.js';
 import { SubscriptionAbandoned } from './errors.js';
 import { HeldEvent } from './held-event.js';
+import type { StoredSubscription } from './redis-store.js';
 import { EventScreen } from './screen.js';
-import type { StoredSubscription } from './store.js';
 import { SubscriptionQueue } from './subscription-queue.js';
 
 const DAY_MS = 86_400_000;

@@ -1,6 +1,6 @@
 // The index of subscriptions as the fields of one hash. Each fact has its own field, so that writers need no lock.
 import type { SubscriptionFailure } from './contract.js';
-import type { StoredSubscription, SubscriptionChange } from './store.js';
+import type { StoredSubscription, SubscriptionChange } from './redis-store.js';
 
 type Field = readonly [name: string, value: string];
 

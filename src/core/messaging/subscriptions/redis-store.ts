@@ -1,18 +1,46 @@
-// The SubscriptionStore on Redis.
+// The index of durable subscriptions. RabbitMQ holds their events, but AMQP can list neither queues nor bindings.
+// Subscribers write their entries again after a loss, and events flow while the store is unavailable.
 import type { Redis } from 'ioredis';
 import { type Command, writeAll } from '../../../base/redis/commands.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
+import type { SubscriptionFailure } from './contract.js';
 import { fieldChanges, isFieldOf, knownField, readFields } from './fields.js';
-import type { StoredSubscription, SubscriptionChange, SubscriptionStore } from './store.js';
+
+export interface StoredSubscription {
+  readonly name: string;
+  /** Sorted. */
+  readonly patterns: readonly string[];
+  /** By pattern that a release has added: the patterns of the releases before it. It outlasts the binding. */
+  readonly added?: ReadonlyMap<string, readonly string[]>;
+  /** By pattern: when a subscriber with it last ran, in ms since 1970. */
+  readonly usedAt?: ReadonlyMap<string, number>;
+  /** Bound patterns that are removed once no subscriber uses them. */
+  readonly unwanted?: readonly string[];
+  /** The latest claim of an HTTP agent, in ms since 1970. Such an agent has no consumer between its claims. */
+  readonly claimedAt?: number;
+  readonly failure?: SubscriptionFailure;
+}
+
+export interface SubscriptionChange {
+  readonly bound?: readonly string[];
+  readonly unbound?: readonly string[];
+  readonly added?: ReadonlyMap<string, readonly string[]>;
+  readonly used?: { readonly patterns: readonly string[]; readonly at: number };
+  readonly unwanted?: readonly string[];
+  readonly claimedAt?: number;
+  readonly failure?: SubscriptionFailure;
+}
 
 const lead = loadScript('core/messaging/subscriptions', 'lead');
 
-export class RedisSubscriptionStore implements SubscriptionStore {
+/** Methods reject with STORE_UNAVAILABLE, and are safe to retry. */
+export class SubscriptionStore {
   readonly #redis: Redis;
   readonly #keys: CoreKeys;
 
+  /** @internal */
   constructor(redis: Redis, keys: CoreKeys) {
     this.#redis = redis;
     this.#keys = keys;
@@ -22,10 +50,12 @@ export class RedisSubscriptionStore implements SubscriptionStore {
     return withStoreErrors(() => this.#redis.hgetall(this.#keys.subscriptions), 'subscriptions');
   }
 
+  /** Sorted by name. */
   async list(): Promise<readonly StoredSubscription[]> {
     return readFields(Object.entries(await this.#fields()));
   }
 
+  /** Creates the entry if necessary. Resolves to whether it did. */
   async change(name: string, change: SubscriptionChange): Promise<boolean> {
     const { prefix, subscriptions: key } = this.#keys;
     const { set, deleted } = fieldChanges(name, change);
@@ -42,6 +72,7 @@ export class RedisSubscriptionStore implements SubscriptionStore {
     if (own.length > 0) await writeAll(this.#redis, this.#keys.prefix, [['HDEL', this.#keys.subscriptions, ...own]]);
   }
 
+  /** No subscriber gets the events that a tenant has published until `at`, in ms since 1970. */
   async markErased(tenant: string, at: number): Promise<void> {
     await writeAll(this.#redis, this.#keys.prefix, [['HSET', this.#keys.erasedEvents, tenant, at]]);
   }
@@ -51,6 +82,7 @@ export class RedisSubscriptionStore implements SubscriptionStore {
     return at === null ? undefined : Number(at);
   }
 
+  /** Makes `subscriber` the only active one for `leaseMs`, unless another is. A `leaseMs` of 0 ends its turn. */
   async lead(name: string, subscriber: string, leaseMs: number): Promise<boolean> {
     return (await runScript(this.#redis, lead, [this.#keys.prefix, name, subscriber, leaseMs])) === 1;
   }

@@ -17,8 +17,8 @@ import type { CoreInstance } from '../../instance.js';
 import { grantHint } from '../../permissions.js';
 import { announceSubscriber } from '../events/publish.js';
 import type { SubscriptionFailure } from './contract.js';
+import type { StoredSubscription } from './redis-store.js';
 import { additions, isLater } from './releases.js';
-import type { StoredSubscription } from './store.js';
 
 /** The binding for retries goes with the queue, which another process may delete and create again. */
 const RETURNS_KNOWN_MS = 5000;

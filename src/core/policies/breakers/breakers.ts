@@ -13,8 +13,6 @@ import { HeldFailures } from './held-failures.js';
 import { KnownBreakers } from './known.js';
 import { LatestFailures } from './latest-failures.js';
 import { type ProbeOptions, Prober } from './prober.js';
-import { BreakerReporter, type Fleet } from './reporter.js';
-import { opened, triedIn } from './rules.js';
 import type {
   BreakerAnswer,
   BreakerChange,
@@ -23,7 +21,9 @@ import type {
   BreakerStore,
   Probe,
   ProbeResult,
-} from './store.js';
+} from './redis-store.js';
+import { BreakerReporter, type Fleet } from './reporter.js';
+import { opened, triedIn } from './rules.js';
 
 export type { ProbeOptions };
 

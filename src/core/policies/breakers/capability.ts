@@ -5,9 +5,9 @@ import type { ErrorRecord } from '../../../base/errors/record.js';
 import type { BreakerRules } from '../../../base/process/config.js';
 import type { Breakers, ProbeOptions } from './breakers.js';
 import type { BreakerLimits, BreakerRecord } from './contract.js';
+import type { Probe } from './redis-store.js';
 import type { Fleet } from './reporter.js';
 import { agentBreaker, fleetBreaker, fleetWideBreakers, inRelease, tenantBreaker } from './rules.js';
-import type { Probe } from './store.js';
 
 /** One capability of one agent. */
 export interface AgentCapability {

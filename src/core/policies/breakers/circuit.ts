@@ -7,7 +7,7 @@ import type { BreakerRules } from '../../../base/process/config.js';
 import { redactError } from '../../../base/telemetry/redact.js';
 import type { Clock } from '../../../base/time/clock.js';
 import { LastAttempts } from './last-attempts.js';
-import type { BreakerError, BreakerPhase } from './store.js';
+import type { BreakerError, BreakerPhase } from './redis-store.js';
 import { TenantFailures } from './tenant-failures.js';
 
 type Call = () => unknown;

@@ -6,7 +6,7 @@ import { ownErrorCodes } from '../../../base/errors/muster-error.js';
 import { overrulingMeaning } from '../../../base/errors/provider-faults.js';
 import { type ErrorRecord, isNamedIn, propertyOf } from '../../../base/errors/record.js';
 import type { RetryAdvice } from '../../../base/errors/retry-advice.js';
-import type { ProbeResult } from './store.js';
+import type { ProbeResult } from './redis-store.js';
 
 /**
  * The Muster errors that indicate a defect in a capability's code or setup. A new error code counts only if it is

@@ -1,5 +1,5 @@
 // The part of the task store that enforces pauses and breakers.
-import type { BreakerState } from './store.js';
+import type { BreakerState } from './redis-store.js';
 
 /** The paused capabilities, and the fleet-wide breakers that are not closed. */
 export interface ClosedGates {

@@ -2,8 +2,8 @@
 
 import type { Cancel, Clock } from '../../../base/time/clock.js';
 import { CircuitOpen } from './errors.js';
+import type { BreakerChange, BreakerState } from './redis-store.js';
 import { admission, triedIn } from './rules.js';
-import type { BreakerChange, BreakerState } from './store.js';
 
 /** The maximum assumed delay between two connections delivering the same change. */
 const REORDER_WINDOW_MS = 2000;

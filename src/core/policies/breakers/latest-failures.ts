@@ -4,7 +4,7 @@
 // would otherwise use up their attempts before enough others have failed to open it.
 import type { Clock } from '../../../base/time/clock.js';
 import type { AgentCapability } from './capability.js';
-import type { ProbeResult } from './store.js';
+import type { ProbeResult } from './redis-store.js';
 
 /** The next success may be reported to another process, or never come. */
 const REMEMBERED_MS = 30_000;

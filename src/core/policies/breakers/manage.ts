@@ -2,10 +2,9 @@
 
 import { isoTime } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
-import type { Breaker } from './contract.js';
-import { tenantOf } from './contract.js';
+import { type Breaker, tenantOf } from './contract.js';
+import type { BreakerAnswer } from './redis-store.js';
 import { capabilityOf, isFleetWide, triedIn } from './rules.js';
-import type { BreakerAnswer } from './store.js';
 
 /** Converts a state to its public form, with ISO 8601 times. */
 export function toBreaker({ name, now, state }: Pick<BreakerAnswer, 'name' | 'now' | 'state'>): Breaker {

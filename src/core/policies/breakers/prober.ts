@@ -4,8 +4,8 @@
 import { TimedOut } from '../../../base/errors/errors.js';
 import type { Cancel, Clock, Random } from '../../../base/time/clock.js';
 import type { KnownBreakers } from './known.js';
+import type { BreakerAnswer, BreakerError, BreakerStore, Probe, ProbeAnswer, ProbeResult } from './redis-store.js';
 import { probed, probing } from './rules.js';
-import type { BreakerAnswer, BreakerError, BreakerStore, Probe, ProbeAnswer, ProbeResult } from './store.js';
 
 /** If Redis does not respond within this time, the decision is made locally. */
 const STORE_TIMEOUT_MS = 1000;

@@ -6,7 +6,7 @@ import type { Cancel, Clock, Random } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
 import type { Circuit, Counted } from './circuit.js';
 import type { KnownBreakers } from './known.js';
-import type { BreakerAnswer, BreakerReport, BreakerStore } from './store.js';
+import type { BreakerAnswer, BreakerReport, BreakerStore } from './redis-store.js';
 
 const REPORT_INTERVAL_MS = 500;
 /** The minimum interval between reports of failures. */

@@ -6,7 +6,7 @@
 
 import { exponentialMs } from '../../../base/async/backoff.js';
 import type { BreakerRules } from '../../../base/process/config.js';
-import type { BreakerError, BreakerPhase, BreakerReport, BreakerState, ProbeAnswer } from './store.js';
+import type { BreakerError, BreakerPhase, BreakerReport, BreakerState, ProbeAnswer } from './redis-store.js';
 
 /** The maximum fraction added at random to the open duration, so that breakers do not all probe together. */
 export const JITTER = 0.2;

@@ -6,7 +6,7 @@ import type { RetryAdvice } from '../../../base/errors/retry-advice.js';
 import { limitKey } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Emitter } from '../../emitter.js';
-import type { LimitStore } from './store.js';
+import type { LimitStore } from './redis-store.js';
 
 /** For a response without Retry-After. */
 const DEFAULT_PAUSE_MS = 5000;

@@ -1,4 +1,4 @@
-// The LimitStore on Redis: definitions and wait queues. The task scripts admit waiting tasks (limits.lua).
+// The store of limits: definitions and wait queues. The task scripts admit waiting tasks (limits.lua).
 
 import type { ChainableCommander, Redis } from 'ioredis';
 import { loadRange, type NameRange } from '../../../base/name-range.js';
@@ -24,8 +24,8 @@ import {
 import {
   type LimitBacklog,
   type LimitDefinition,
+  type LimitPlace,
   type LimitState,
-  type LimitStore,
   type LoanAnswer,
   MAX_AWAITED,
 } from './store.js';
@@ -47,11 +47,13 @@ const CLASSES = [0, 1, 2, 3] as const satisfies readonly PriorityClass[];
 type Fields = Values<typeof LIMIT>;
 type Stored = Readonly<Record<string, string>>;
 
-export class RedisLimitStore implements LimitStore {
+/** Each method is atomic. Rejects with STORE_UNAVAILABLE if the outcome is unknown. */
+export class LimitStore {
   readonly #redis: Redis;
   readonly #keys: CoreKeys;
   readonly #now: TaskStoreOptions['now'];
 
+  /** @internal */
   constructor(redis: Redis, keys: CoreKeys, options: TaskStoreOptions = {}) {
     this.#redis = redis;
     this.#keys = keys;
@@ -62,23 +64,34 @@ export class RedisLimitStore implements LimitStore {
     return runScript(this.#redis, scripts[name], [this.#keys.prefix, this.#now?.() ?? '', 0, ...args]);
   }
 
+  /** `key` may be a pattern. Running tasks continue. Managers admit the tasks that now fit by calling release(). */
   async set(key: string, { concurrency, rate }: LimitDefinition): Promise<'set' | 'changed'> {
     const args = [key, concurrency ?? '', rate?.tokens ?? '', rate?.perMs ?? '', rate?.burst ?? ''];
     return (await this.#run('set', args)) as 'set' | 'changed';
   }
 
+  /** Resolves to false if the limit did not exist. release() admits all of its waiting tasks. */
   async clear(key: string): Promise<boolean> {
     return (await this.#run('clear', [key])) === 1;
   }
 
+  /**
+   * For `ms` (at least 1), no task that names the key starts, whether or not the limit is defined. Never shortens an
+   * earlier pause. Resolves to the ms for which the limit is now paused.
+   */
   async pause(key: string, ms: number): Promise<number> {
     return (await this.#run('pause', [key, ms])) as number;
   }
 
+  /** Ends a pause. Resolves to false if the limit was not paused. */
   async resume(key: string): Promise<boolean> {
     return (await this.#run('pause', [key, 0])) === 1;
   }
 
+  /**
+   * The handler of a running attempt begins (`lends`) or ends a wait for other tasks. Meanwhile its descendants and the
+   * first MAX_AWAITED of the `awaited` tasks may use the slots of the limits that they share with it.
+   */
   async changeLoan(id: string, token: number, lends: boolean, awaited: readonly string[] = []): Promise<LoanAnswer> {
     const [isDone, ready] = (await this.#run('lend', [
       id,
@@ -89,22 +102,26 @@ export class RedisLimitStore implements LimitStore {
     return { isDone: isDone === 1, ready: readyTasks(ready!) };
   }
 
+  /** Also finds a key without a definition that matches a pattern, is paused, or is in use. */
   async find(key: string): Promise<LimitState | undefined> {
     const [seen] = await this.#load([key]);
     return exists(seen!) ? seen : undefined;
   }
 
+  /** The `pausedMs` of find(), without reading the tasks that wait. */
   async pausedMs(key: string): Promise<number | undefined> {
     const until = await this.#call(() => this.#redis.hget(this.#keys.limit(key), LIMIT.paused_until.stored));
     const ms = until === null ? 0 : Number(until) - (await this.#time());
     return ms > 0 ? ms : undefined;
   }
 
+  /** Limits and patterns that are defined, and keys that are paused, waited for, or in use under a pattern. By key. */
   async list(range: NameRange = {}): Promise<readonly LimitState[]> {
     const keys = await this.#call(() => this.#redis.smembers(this.#keys.limits));
     return loadRange(keys, range, async (some) => (await this.#load(some)).filter(exists));
   }
 
+  /** Counts the tasks that wait at limits, at a bounded cost. */
   async backlog(): Promise<LimitBacklog> {
     const [isMore, groups, limits] = (await this.#run('backlog', [MAX_KEYS, MAX_LIMITS, MAX_READS])) as [
       number,
@@ -131,7 +148,8 @@ export class RedisLimitStore implements LimitStore {
     };
   }
 
-  async place(id: string): ReturnType<LimitStore['place']> {
+  /** The limit at which a task or the head of its lane waits, and its position there. undefined if there is none. */
+  async place(id: string): Promise<(LimitPlace & { readonly limit: string }) | undefined> {
     const place = (await this.#run('place', [id])) as
       | []
       | [string, number, number, number, number, number, number, number, string];
@@ -150,6 +168,7 @@ export class RedisLimitStore implements LimitStore {
     };
   }
 
+  /** The tasks that hold a slot, sorted; undefined if the limit has a free slot, or more than `max` holders. */
   async holdersIfFull(key: string, max: number): Promise<readonly string[] | undefined> {
     const state = await this.find(key);
     if (!isFull(state) || state!.inUse > max) return undefined;

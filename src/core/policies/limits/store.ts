@@ -1,5 +1,4 @@
-// The interface of the store of limits (docs/internals/adr/0009).
-import type { NameRange } from '../../../base/name-range.js';
+// What the store of limits accepts and returns (docs/internals/adr/0009).
 import type { PriorityClass } from '../../../base/priority.js';
 import type { ReadyTask } from '../../queue/task/store-types.js';
 
@@ -99,36 +98,4 @@ export interface LoanAnswer {
   readonly isDone: boolean;
   /** The caller must dispatch these. */
   readonly ready: readonly ReadyTask[];
-}
-
-/** Each method is atomic. Rejects with STORE_UNAVAILABLE if the outcome is unknown. */
-export interface LimitStore {
-  /** `key` may be a pattern. Running tasks continue. Managers admit the tasks that now fit by calling release(). */
-  set(key: string, definition: LimitDefinition): Promise<'set' | 'changed'>;
-  /** Resolves to false if the limit did not exist. release() admits all of its waiting tasks. */
-  clear(key: string): Promise<boolean>;
-  /**
-   * For `ms` (at least 1), no task that names the key starts, whether or not the limit is defined. Never shortens an
-   * earlier pause. Resolves to the ms for which the limit is now paused.
-   */
-  pause(key: string, ms: number): Promise<number>;
-  /** Ends a pause. Resolves to false if the limit was not paused. */
-  resume(key: string): Promise<boolean>;
-  /**
-   * The handler of a running attempt begins (`lends`) or ends a wait for other tasks. Meanwhile its descendants and the
-   * first MAX_AWAITED of the `awaited` tasks may use the slots of the limits that they share with it.
-   */
-  changeLoan(id: string, token: number, lends: boolean, awaited?: readonly string[]): Promise<LoanAnswer>;
-  /** Also finds a key without a definition that matches a pattern, is paused, or is in use. */
-  find(key: string): Promise<LimitState | undefined>;
-  /** The `pausedMs` of find(), without reading the tasks that wait. */
-  pausedMs(key: string): Promise<number | undefined>;
-  /** Limits and patterns that are defined, and keys that are paused, waited for, or in use under a pattern. By key. */
-  list(range?: NameRange): Promise<readonly LimitState[]>;
-  /** Counts the tasks that wait at limits, at a bounded cost. */
-  backlog(): Promise<LimitBacklog>;
-  /** The limit at which a task or the head of its lane waits, and its position there. undefined if there is none. */
-  place(id: string): Promise<(LimitPlace & { readonly limit: string }) | undefined>;
-  /** The tasks that hold a slot, sorted; undefined if the limit has a free slot, or more than `max` holders. */
-  holdersIfFull(key: string, max: number): Promise<readonly string[] | undefined>;
 }

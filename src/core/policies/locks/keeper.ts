@@ -11,6 +11,7 @@ import type { Emitter } from '../../emitter.js';
 import type { LockOptions } from './client.js';
 import type { LockMode } from './contract.js';
 import { Deadlock } from './errors.js';
+import type { LockStore } from './redis-store.js';
 import { checkTime, cycleError, DEADLOCK_BACKOFF_MS, describeCycle, forcedBy, heldError, lostLock } from './rules.js';
 import {
   type Cycle,
@@ -18,7 +19,6 @@ import {
   type Held,
   type LockNotice,
   type LockRequest,
-  type LockStore,
   type NoticeConnection,
   type TicketState,
 } from './store.js';

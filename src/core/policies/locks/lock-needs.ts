@@ -5,8 +5,8 @@ import { membersOf } from '../../queue/graph/cancellation/members.js';
 import { rootOfTask } from '../../queue/task/lineage.js';
 import type { TaskStore } from '../../stores.js';
 import { isFinal, type Task } from '../../tasks/contract.js';
-import type { LimitStore } from '../limits/store.js';
-import type { LockStore } from './store.js';
+import type { LimitStore } from '../limits/redis-store.js';
+import type { LockStore } from './redis-store.js';
 
 /** Further tasks are found when these have ended. */
 const MAX_TASKS = 100;

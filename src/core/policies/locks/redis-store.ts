@@ -1,4 +1,4 @@
-// The LockStore on Redis. One method for each script; the scripts are in this folder.
+// The store of locks. One method for each script; the scripts are in this folder.
 import type { ChainableCommander, Redis } from 'ioredis';
 import { agentOf } from '../../../base/instances.js';
 import { isConnectionRefused } from '../../../base/net/unreachable.js';
@@ -19,13 +19,14 @@ import {
   type Held,
   type HeldTicket,
   type HoldingTicket,
+  type LockChoice,
+  type LockFilter,
   type LockNotice,
   type LockParty,
   type LockPoll,
   type LockReply,
   type LockRequest,
   type LockState,
-  type LockStore,
   type NoticeConnection,
   type OwnedReply,
   type OwnedRequest,
@@ -66,14 +67,19 @@ type StoredNotice =
   | { readonly kind: 'held'; readonly ticket: string; readonly token: string; readonly ends_at: string }
   | Exclude<LockNotice, { readonly kind: 'held' }>;
 
-export class RedisLockStore implements LockStore {
+/**
+ * Each method is atomic, and rejects with STORE_UNAVAILABLE if the outcome is unknown.
+ *
+ * A store that may have lost recent writes grants no lock for one lease. During that time, holders regain their locks.
+ */
+export class LockStore {
   readonly #redis: Redis;
   readonly #keys: CoreKeys;
   readonly #now: (() => number) | undefined;
   readonly #notices: Channels<LockNotice>;
   readonly #connectionListeners = new Set<(state: NoticeConnection) => void>();
 
-  /**
+  /** @internal
    * `redis` runs commands, and `subscriber` is a second connection in subscribe mode. `now` (tests only) replaces the
    * Redis clock in the scripts, in ms.
    */
@@ -103,6 +109,11 @@ export class RedisLockStore implements LockStore {
     return runScript(this.#redis, scripts[name], [this.#keys.prefix, this.#now?.() ?? '', ...args]);
   }
 
+  /**
+   * Requests a lock. Locks are granted in FIFO order, and shared holders hold a lock together. If the wait closes a
+   * cycle, a member that is blocked only by the wait queue is granted its lock immediately. If there is none, one
+   * member is refused.
+   */
   async acquire(request: LockRequest): Promise<LockReply> {
     const reply = (await this.#run('acquire', argumentsOf(request))) as string[];
     const [at, outcome, value, endsAt] = reply as [string, LockReply['outcome'], string, string];
@@ -119,6 +130,10 @@ export class RedisLockStore implements LockStore {
     }
   }
 
+  /**
+   * Renews the instance's lease and reports the state of its tickets. Also completes grants that a lost connection left
+   * pending.
+   */
   async poll(instance: string, leaseMs: number, tickets: readonly string[]): Promise<LockPoll> {
     const polls: LockPoll[] = [];
     // Runs even without tickets, to renew the lease.
@@ -135,10 +150,18 @@ export class RedisLockStore implements LockStore {
     return { now, alive: polls.every(({ alive }) => alive), tickets: polls.flatMap((poll) => poll.tickets) };
   }
 
+  /**
+   * Confirms a held lock that poll() did not report. Resolves to true if the store had lost the grant and has restored
+   * it with the same token, and to false if the lock may have been reassigned.
+   */
   async regain(request: LockRequest, { token, endsAt }: Omit<Held, 'outcome'>): Promise<boolean> {
     return (await this.#run('regain', [...argumentsOf(request), token, endsAt ?? ''])) === 1;
   }
 
+  /**
+   * Releases held or waiting tickets of the instance, and admits the next waiters. Resolves to whether each ticket
+   * existed.
+   */
   async release(instance: string, tickets: readonly string[]): Promise<readonly boolean[]> {
     const released: boolean[] = [];
     for (let from = 0; from < tickets.length; from += PER_CALL) {
@@ -155,12 +178,21 @@ export class RedisLockStore implements LockStore {
     for (let more = locks; more.length > 0;) more = (await this.#run('admit', more)) as string[];
   }
 
-  async extend(...[instance, ticket, ms]: Parameters<LockStore['extend']>): ReturnType<LockStore['extend']> {
+  /**
+   * Sets the expiry to `ms` from now, if the lock has a TTL. Resolves to undefined if the ticket does not hold the
+   * lock.
+   */
+  async extend(
+    instance: string,
+    ticket: string,
+    ms: number,
+  ): Promise<{ readonly now: number; readonly endsAt?: number } | undefined> {
     const [now, endsAt] = (await this.#run('extend', [instance, ticket, ms])) as string[];
     if (now === undefined) return undefined;
     return { now: Number(now), ...(endsAt === '' ? {} : { endsAt: Number(endsAt) }) };
   }
 
+  /** The tickets of an instance, except those that its tasks acquired before dispatch. */
   async ticketsOf(instance: string): Promise<readonly OwnTicket[]> {
     const tickets = await withStoreErrors(() => this.#redis.smembers(this.#keys.locksOf(instance)), 'locks');
     return (await this.#read(tickets)).map(({ ticket, lock, mode, task, token, held_at: since }) => ({
@@ -170,6 +202,10 @@ export class RedisLockStore implements LockStore {
     }));
   }
 
+  /**
+   * Like acquire(), with a task-owned ticket. Repeating the request, in any attempt, returns the ticket's state. A task
+   * suspended on the target `#lock:<ticket>` resumes when the ticket stops waiting.
+   */
   async own(request: OwnedRequest): Promise<OwnedReply> {
     const { task, attempt, waitMs } = request;
     const reply = await this.#run('own', [...argumentsOf(request), this.#taskKey(task), attempt, waitMs ?? '']);
@@ -179,7 +215,11 @@ export class RedisLockStore implements LockStore {
     return outcome === 'ended' ? { now, outcome, why: JSON.parse(value) as TicketEnd } : { now, outcome };
   }
 
-  async revision(task: string, attempt: number): ReturnType<LockStore['revision']> {
+  /**
+   * `revision` changes whenever a held, task-owned ticket may have lost its lock other than by its expiry. It is absent
+   * if the attempt has ended, or the store cannot tell.
+   */
+  async revision(task: string, attempt: number): Promise<{ readonly now: number; readonly revision?: string }> {
     const [now, revision] = (await this.#run('revision', [this.#taskKey(task), attempt])) as [string, string?];
     return { now: Number(now), ...(revision === undefined ? {} : { revision }) };
   }
@@ -189,23 +229,31 @@ export class RedisLockStore implements LockStore {
     return partitionOf(task) === 0 ? this.#keys.task(task) : '';
   }
 
+  /** Releases task-owned tickets, in any state. */
   async releaseOwned(task: string, tickets: readonly string[]): Promise<void> {
     for (let from = 0; from < tickets.length; from += PER_CALL)
       await this.#run('releaseOwned', [task, ...tickets.slice(from, from + PER_CALL)]);
   }
 
+  /** The names of the tickets that a task owns, in alphabetical order. */
   async ownedBy(task: string): Promise<readonly string[]> {
     return (await withStoreErrors(() => this.#redis.smembers(this.#keys.locksOfTask(task)), 'locks')).sort();
   }
 
+  /** Makes the task keep the locks with which it was submitted until it ends. No effect if the attempt has ended. */
   async keep(task: string, attempt: number): Promise<void> {
     await this.#run('keep', [task, this.#keys.task(task), attempt]);
   }
 
+  /**
+   * Visits at most `limit` locks with a wait queue, each once per CHECK_MS, and admits leftover waiters. Resolves to
+   * the locks that a task holds across attempts.
+   */
   async contended(limit: number): Promise<readonly string[]> {
     return (await this.#run('check', [limit])) as string[];
   }
 
+  /** The first 100 holders of a lock. */
   async holdersOf(lock: string): Promise<readonly HoldingTicket[]> {
     const names = await withStoreErrors(() => this.#redis.zrange(this.#keys.lock(lock), '0', LAST_SHOWN), 'locks');
     const tickets = await this.#read(names);
@@ -221,6 +269,7 @@ export class RedisLockStore implements LockStore {
     }));
   }
 
+  /** The waiting tickets of a task's handler, ordered by name. `instance`: where the task is running, if anywhere. */
   async waitsOf(task: string, instance?: string): Promise<readonly WaitingTicket[]> {
     const sets = this.#redis.pipeline().smembers(this.#keys.locksOfTask(task));
     if (instance !== undefined) sets.smembers(this.#keys.locksOf(instance));
@@ -249,11 +298,22 @@ export class RedisLockStore implements LockStore {
       .filter(({ lock }) => lock !== undefined);
   }
 
+  /**
+   * Refuses a deadlocked ticket. A ticket that is blocked only by the wait queue is granted its lock instead. Resolves
+   * to false if the ticket is not waiting, or a recovery is in progress.
+   */
   async breakWait(ticket: string, cycle: string): Promise<boolean> {
     return (await this.#run('breakWait', [ticket, cycle])) === 1;
   }
 
-  async force(...[choice, { by, reason }]: Parameters<LockStore['force']>): ReturnType<LockStore['force']> {
+  /**
+   * Force-releases locks. They are granted again after FORCED_MS, or when their holders release them. Resolves to the
+   * holders.
+   */
+  async force(
+    choice: LockChoice,
+    { by, reason }: { readonly by: string; readonly reason: string },
+  ): Promise<readonly Omit<HeldTicket, 'endsAt'>[]> {
     const order = [by, reason, FORCED_MS];
     const freed: Omit<HeldTicket, 'endsAt'>[] = [];
     const force = async (...what: readonly string[]): Promise<void> => {
@@ -285,6 +345,7 @@ export class RedisLockStore implements LockStore {
     return [...new Set([...own, ...present])];
   }
 
+  /** Releases expired locks, and those of instances whose lease has expired. Managers call it periodically. */
   async sweep(): Promise<readonly FreedLock[]> {
     const freed: FreedLock[] = [];
     for (let from = 0; ;) {
@@ -318,7 +379,8 @@ export class RedisLockStore implements LockStore {
     return state!.holders.length === 0 && state!.waiting === 0 ? undefined : state;
   }
 
-  async list(...[{ type, agent, task }, limit, after]: Parameters<LockStore['list']>): Promise<readonly LockState[]> {
+  /** Held locks, ordered by name. */
+  async list({ type, agent, task }: LockFilter, limit: number, after?: string): Promise<readonly LockState[]> {
     if (agent !== undefined || task !== undefined) {
       const names = [...(await this.#locksOf(agent, task))].sort();
       const wanted = names.filter((lock) => type === undefined || lock.startsWith(`${type}:`));
@@ -387,11 +449,17 @@ export class RedisLockStore implements LockStore {
     });
   }
 
+  /** The number of held locks. */
   async count(): Promise<number> {
     return withStoreErrors(() => this.#redis.zcard(this.#keys.locks), 'locks');
   }
 
-  async onNotice(...[instance, listener, onConnection]: Parameters<LockStore['onNotice']>): Promise<Cancel> {
+  /** Subscribes to an instance's notices, and to the state of the connection that delivers them. */
+  async onNotice(
+    instance: string,
+    listener: (notice: LockNotice) => void,
+    onConnection: (state: NoticeConnection) => void,
+  ): Promise<Cancel> {
     const off = await this.#notices.listen(this.#keys.lockChannel(instance), listener);
     const entry = (state: NoticeConnection): void => onConnection(state);
     this.#connectionListeners.add(entry);

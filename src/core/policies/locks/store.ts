@@ -1,8 +1,8 @@
-// The lock store interface. Each request has a ticket: a unique name that exists from the request until the release.
-// The instance's lease in the registry also covers its tickets. Times are ms since 1970 on the store's clock.
+// What the store of locks accepts and returns. Each request has a ticket: a unique name that exists from the request
+// until the release. The instance's lease in the registry also covers its tickets. Times are ms since 1970 on the
+// store's clock.
 
 import type { PriorityClass } from '../../../base/priority.js';
-import type { Cancel } from '../../../base/time/clock.js';
 import type { LockMode } from './contract.js';
 
 /** A holder of a lock, or a waiter for it. */
@@ -170,94 +170,3 @@ export const FORCED_MS = 1000;
 export const GONE_MS = 1000;
 /** A lock with a wait queue is checked for deadlocks at this interval. */
 export const CHECK_MS = 1000;
-
-/**
- * Each method is atomic, and rejects with STORE_UNAVAILABLE if the outcome is unknown.
- *
- * A store that may have lost recent writes grants no lock for one lease. During that time, holders regain their locks.
- */
-export interface LockStore {
-  /**
-   * Requests a lock. Locks are granted in FIFO order, and shared holders hold a lock together. If the wait closes a
-   * cycle, a member that is blocked only by the wait queue is granted its lock immediately. If there is none, one
-   * member is refused.
-   */
-  acquire(request: LockRequest): Promise<LockReply>;
-  /**
-   * Renews the instance's lease and reports the state of its tickets. Also completes grants that a lost connection left
-   * pending.
-   */
-  poll(instance: string, leaseMs: number, tickets: readonly string[]): Promise<LockPoll>;
-  /**
-   * Confirms a held lock that poll() did not report. Resolves to true if the store had lost the grant and has restored
-   * it with the same token, and to false if the lock may have been reassigned.
-   */
-  regain(request: LockRequest, held: Omit<Held, 'outcome'>): Promise<boolean>;
-  /**
-   * Releases held or waiting tickets of the instance, and admits the next waiters. Resolves to whether each ticket
-   * existed.
-   */
-  release(instance: string, tickets: readonly string[]): Promise<readonly boolean[]>;
-  /**
-   * Sets the expiry to `ms` from now, if the lock has a TTL. Resolves to undefined if the ticket does not hold the
-   * lock.
-   */
-  extend(
-    instance: string,
-    ticket: string,
-    ms: number,
-  ): Promise<{ readonly now: number; readonly endsAt?: number } | undefined>;
-  /** The tickets of an instance, except those that its tasks acquired before dispatch. */
-  ticketsOf(instance: string): Promise<readonly OwnTicket[]>;
-  /**
-   * Like acquire(), with a task-owned ticket. Repeating the request, in any attempt, returns the ticket's state. A task
-   * suspended on the target `#lock:<ticket>` resumes when the ticket stops waiting.
-   */
-  own(request: OwnedRequest): Promise<OwnedReply>;
-  /**
-   * `revision` changes whenever a held, task-owned ticket may have lost its lock other than by its expiry. It is absent
-   * if the attempt has ended, or the store cannot tell.
-   */
-  revision(task: string, attempt: number): Promise<{ readonly now: number; readonly revision?: string }>;
-  /** Releases task-owned tickets, in any state. */
-  releaseOwned(task: string, tickets: readonly string[]): Promise<void>;
-  /** The names of the tickets that a task owns, in alphabetical order. */
-  ownedBy(task: string): Promise<readonly string[]>;
-  /** Makes the task keep the locks with which it was submitted until it ends. No effect if the attempt has ended. */
-  keep(task: string, attempt: number): Promise<void>;
-  /**
-   * Visits at most `limit` locks with a wait queue, each once per CHECK_MS, and admits leftover waiters. Resolves to
-   * the locks that a task holds across attempts.
-   */
-  contended(limit: number): Promise<readonly string[]>;
-  /** The first 100 holders of a lock. */
-  holdersOf(lock: string): Promise<readonly HoldingTicket[]>;
-  /** The waiting tickets of a task's handler, ordered by name. `instance`: where the task is running, if anywhere. */
-  waitsOf(task: string, instance?: string): Promise<readonly WaitingTicket[]>;
-  /**
-   * Refuses a deadlocked ticket. A ticket that is blocked only by the wait queue is granted its lock instead. Resolves
-   * to false if the ticket is not waiting, or a recovery is in progress.
-   */
-  breakWait(ticket: string, cycle: string): Promise<boolean>;
-  /**
-   * Force-releases locks. They are granted again after FORCED_MS, or when their holders release them. Resolves to the
-   * holders.
-   */
-  force(
-    choice: LockChoice,
-    order: { readonly by: string; readonly reason: string },
-  ): Promise<readonly Omit<HeldTicket, 'endsAt'>[]>;
-  /** Releases expired locks, and those of instances whose lease has expired. Managers call it periodically. */
-  sweep(): Promise<readonly FreedLock[]>;
-  find(lock: string): Promise<LockState | undefined>;
-  /** Held locks, ordered by name. */
-  list(filter: LockFilter, limit: number, after?: string): Promise<readonly LockState[]>;
-  /** The number of held locks. */
-  count(): Promise<number>;
-  /** Subscribes to an instance's notices, and to the state of the connection that delivers them. */
-  onNotice(
-    instance: string,
-    listener: (notice: LockNotice) => void,
-    onConnection: (state: NoticeConnection) => void,
-  ): Promise<Cancel>;
-}

@@ -4,7 +4,7 @@ import { RETRY_DELAY_MS } from '../../../base/async/retry-call.js';
 import { reportFailure } from '../../../base/async/service.js';
 import { type Clock, sleep } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
-import type { LimitStore } from '../../policies/limits/store.js';
+import type { LimitStore } from '../../policies/limits/redis-store.js';
 import type { Grant } from '../../queue/task/store-types.js';
 import type { TaskCommands } from '../../tasks/commands.js';
 

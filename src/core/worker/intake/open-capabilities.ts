@@ -18,9 +18,9 @@ import {
   reserveProbes,
 } from '../../policies/breakers/capability.js';
 import type { CountedResult } from '../../policies/breakers/counted.js';
+import type { Probe } from '../../policies/breakers/redis-store.js';
 import { Repeats } from '../../policies/breakers/repeats.js';
 import { agentBreaker } from '../../policies/breakers/rules.js';
-import type { Probe } from '../../policies/breakers/store.js';
 import { isProbeStuck } from '../../policies/breakers/stuck-probe.js';
 import { type AttemptEnd, policyOf } from '../../queue/attempt/rules/verdict.js';
 import type { EndedAttempt } from '../../queue/attempt/settle.js';

@@ -1,4 +1,4 @@
-// The MismatchStore on Redis.
+// The store of recent mismatches and missing versions.
 import type { Redis } from 'ioredis';
 import { writeAll } from '../../../base/redis/commands.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
@@ -12,7 +12,6 @@ import {
   MISSING_KEPT_MS,
   type MismatchedType,
   type MismatchedWorkflow,
-  type MismatchStore,
   type MissingVersion,
 } from './store.js';
 
@@ -21,11 +20,13 @@ const scripts = { add: script('add'), recent: script('recent'), erase: script('e
 
 type Row = [type: string, count: number, id: string, at: string, behind: string | null, unreached: string | null];
 
-export class RedisMismatchStore implements MismatchStore {
+/** Methods reject with STORE_UNAVAILABLE, and are safe to retry. */
+export class MismatchStore {
   readonly #redis: Redis;
   readonly #keys: CoreKeys;
   readonly #options: WorkflowStoreOptions;
 
+  /** @internal */
   constructor(redis: Redis, keys: CoreKeys, options: WorkflowStoreOptions = {}) {
     this.#redis = redis;
     this.#keys = keys;
@@ -36,11 +37,13 @@ export class RedisMismatchStore implements MismatchStore {
     return runScript(this.#redis, scripts[name], [this.#keys.prefix, this.#options.now?.() ?? '', ...args]);
   }
 
+  /** A workflow counts once, and keeps its first step of each kind. */
   async add({ id, type, tenant, steps }: MismatchedWorkflow): Promise<void> {
     const details = Object.entries({ ...steps, ...(tenant !== undefined && { tenant }) }).flat();
     await this.#run('add', [KEPT_MS, MAX_TYPES, MAX_WORKFLOWS, type, id, ...details]);
   }
 
+  /** The types with mismatches in the last KEPT_MS, in any order. */
   async recent(): Promise<readonly MismatchedType[]> {
     const rows = (await this.#run('recent', [KEPT_MS])) as Row[];
     return rows.map(([type, count, example, at, behind, unreached]) => ({
@@ -52,6 +55,7 @@ export class RedisMismatchStore implements MismatchStore {
     }));
   }
 
+  /** Replaces the missing versions. */
   async setMissing(missing: readonly MissingVersion[]): Promise<void> {
     const key = this.#keys.missingVersions;
     await writeAll(this.#redis, this.#keys.prefix, [
@@ -63,6 +67,7 @@ export class RedisMismatchStore implements MismatchStore {
     return JSON.parse((await withStoreErrors(() => this.#redis.get(this.#keys.missingVersions), 'mismatches')) ?? '[]');
   }
 
+  /** Deletes the mismatches of a tenant's workflows. */
   async erase(tenant: string): Promise<void> {
     const types = await withStoreErrors(() => this.#redis.zrange(this.#keys.mismatchedTypes, 0, '-1'), 'mismatches');
     for (const type of types) await this.#run('erase', [type, tenant]);

@@ -1,4 +1,4 @@
-// The store interface for what the overview reports about changed code: recent mismatches, and missing versions.
+// The records of what the overview reports about changed code: recent mismatches, and missing versions.
 import type { Mismatch } from '../histories/mismatch.js';
 
 /** How long a workflow is reported after its latest mismatch. */
@@ -37,17 +37,4 @@ export interface MissingVersion {
   readonly version: string;
   readonly count: number;
   readonly example: string;
-}
-
-/** Methods reject with STORE_UNAVAILABLE, and are safe to retry. */
-export interface MismatchStore {
-  /** A workflow counts once, and keeps its first step of each kind. */
-  add(workflow: MismatchedWorkflow): Promise<void>;
-  /** The types with mismatches in the last KEPT_MS, in any order. */
-  recent(): Promise<readonly MismatchedType[]>;
-  /** Replaces the missing versions. */
-  setMissing(missing: readonly MissingVersion[]): Promise<void>;
-  missing(): Promise<readonly MissingVersion[]>;
-  /** Deletes the mismatches of a tenant's workflows. */
-  erase(tenant: string): Promise<void>;
 }

@@ -8,8 +8,9 @@ import type { Clock, Names } from '../../../base/time/clock.js';
 import { type CountedEvent, EventCounter } from '../../../core/messaging/events/counter.js';
 import { parseEvent } from '../../../core/messaging/events/parse-event.js';
 import { Dependents, VOTE } from './dependents.js';
+import type { AutonomyStore } from './redis-store.js';
 import { addCounts, count, idsOf, SIGNAL_READERS, type Signal } from './rules.js';
-import { type AutonomyStore, type Counts, DAY_MS, type Series } from './store.js';
+import { type Counts, DAY_MS, type Series } from './store.js';
 
 /** Bounds the backlog while the store is unavailable. Further signals are dropped. */
 const MAX_SIGNALS = 100_000;

@@ -3,9 +3,9 @@
 import type { CoreInstance, ProcessPorts } from '../../../core/instance.js';
 import type { PendingWork, WorkKind } from '../../../core/pending-work.js';
 import type { CoreStores } from '../../../core/stores.js';
-import type { RiskStore } from './risk/store.js';
-import type { RoutingStore } from './routing/store.js';
-import type { AutonomyStore } from './store.js';
+import type { AutonomyStore } from './redis-store.js';
+import type { RiskStore } from './risk/redis-store.js';
+import type { RoutingStore } from './routing/redis-store.js';
 
 export interface AutonomyStores extends CoreStores {
   readonly autonomy: AutonomyStore;

@@ -1,8 +1,9 @@
 // Reads the share of tasks and runs that finished without human intervention.
 import { InvalidInput } from '../../../base/errors/errors.js';
 import type { Autonomy } from './contract.js';
+import type { AutonomyStore } from './redis-store.js';
 import { autonomyOf } from './rules.js';
-import { type AutonomyStore, DAY_MS, KEPT_DAYS } from './store.js';
+import { DAY_MS, KEPT_DAYS } from './store.js';
 
 /** The last `days` days, including today. Throws INVALID_INPUT. */
 export async function readAutonomy(store: AutonomyStore, nowMs: number, days = 7): Promise<Autonomy> {

@@ -1,4 +1,4 @@
-// The AutonomyStore on Redis: a hash per day, and a string per task or run that a person acted on.
+// The store of autonomy: a hash per day, and a string per task or run that a person acted on.
 
 import type { Redis } from 'ioredis';
 import { type Command, writeAll } from '../../../base/redis/commands.js';
@@ -6,27 +6,22 @@ import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { replies } from '../../../core/tasks/queries/reading.js';
 import type { AutonomyKeys } from './keys.js';
 import { addCounts } from './rules.js';
-import {
-  type AutonomyStore,
-  type CountedDay,
-  type Counts,
-  DAY_MS,
-  KEPT_DAYS,
-  type Marks,
-  type Series,
-} from './store.js';
+import { type CountedDay, type Counts, DAY_MS, KEPT_DAYS, type Marks, type Series } from './store.js';
 
 const KEPT_MS = KEPT_DAYS * DAY_MS;
 
-export class RedisAutonomyStore implements AutonomyStore {
+/** Methods reject with STORE_UNAVAILABLE, and are safe to retry. */
+export class AutonomyStore {
   readonly #redis: Redis;
   readonly #keys: AutonomyKeys;
 
+  /** @internal */
   constructor(redis: Redis, keys: AutonomyKeys) {
     this.#redis = redis;
     this.#keys = keys;
   }
 
+  /** Overwrites the counts of the same day, counter and series. */
   async put({ day, counter, counts }: CountedDay): Promise<void> {
     if (counts.size === 0) return;
     const key = this.#keys.autonomy(String(day));
@@ -36,6 +31,7 @@ export class RedisAutonomyStore implements AutonomyStore {
     await writeAll(this.#redis, this.#keys.prefix, [...fields, ['PEXPIRE', key, KEPT_MS]]);
   }
 
+  /** The sums of all counters, for each day from `first` to `last`. */
   async read(first: number, last: number): Promise<readonly ReadonlyMap<Series, Counts>[]> {
     const pipeline = this.#redis.pipeline();
     for (let day = first; day <= last; day++) pipeline.hgetall(this.#keys.autonomy(String(day)));
@@ -48,6 +44,7 @@ export class RedisAutonomyStore implements AutonomyStore {
     });
   }
 
+  /** Keyed by task or run id. Ids without marks are omitted. */
   async marks(ids: readonly string[]): Promise<ReadonlyMap<string, Marks>> {
     if (ids.length === 0) return new Map();
     const keys = ids.map((id) => this.#keys.helped(id));
@@ -60,6 +57,7 @@ export class RedisAutonomyStore implements AutonomyStore {
     );
   }
 
+  /** Replaces marks, which expire after 30 days. An empty list deletes the entry. */
   async mark(marks: ReadonlyMap<string, Marks>): Promise<void> {
     if (marks.size === 0) return;
     const { prefix, helped } = this.#keys;

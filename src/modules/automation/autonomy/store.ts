@@ -1,4 +1,4 @@
-// The store interface for autonomy: daily counts of finished tasks and runs, and of human interventions.
+// The records of autonomy: daily counts of finished tasks and runs, and of human interventions.
 import type { HumanAction } from './contract.js';
 
 /** The number that ended, the number that needed no intervention, and the count of each action. Absent means 0. */
@@ -22,16 +22,4 @@ export interface CountedDay {
   /** The counter's random id. Several counters may each count part of a day's events. */
   readonly counter: string;
   readonly counts: ReadonlyMap<Series, Counts>;
-}
-
-/** Methods reject with STORE_UNAVAILABLE, and are safe to retry. */
-export interface AutonomyStore {
-  /** Overwrites the counts of the same day, counter and series. */
-  put(counted: CountedDay): Promise<void>;
-  /** The sums of all counters, for each day from `first` to `last`. */
-  read(first: number, last: number): Promise<readonly ReadonlyMap<Series, Counts>[]>;
-  /** Keyed by task or run id. Ids without marks are omitted. */
-  marks(ids: readonly string[]): Promise<ReadonlyMap<string, Marks>>;
-  /** Replaces marks, which expire after 30 days. An empty list deletes the entry. */
-  mark(marks: ReadonlyMap<string, Marks>): Promise<void>;
 }

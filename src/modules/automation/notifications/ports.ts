@@ -2,9 +2,9 @@
 
 import type { CoreInstance, ProcessPorts } from '../../../core/instance.js';
 import type { CoreStores } from '../../../core/stores.js';
-import type { SessionStore } from '../../collaboration/sessions/store.js';
+import type { SessionStore } from '../../collaboration/sessions/redis-store.js';
 import type { OverviewStore } from '../../views/overview/store.js';
-import type { NotificationStore } from './store.js';
+import type { NotificationStore } from './redis-store.js';
 
 export interface NotificationStores extends CoreStores {
   readonly notifications: NotificationStore;

@@ -3,8 +3,9 @@ import { MusterError } from '../../../base/errors/muster-error.js';
 import { type InspectQueues, inspecting } from '../../../core/messaging/subscriptions/operate.js';
 import type { TriggerBacklog } from './contract.js';
 import type { TriggerHost, TriggerReader } from './ports.js';
+import type { TriggerStore } from './redis-store.js';
 import { queueOf } from './rules.js';
-import type { QueueReport, StoredTrigger, TriggerStore } from './store.js';
+import type { QueueReport, StoredTrigger } from './store.js';
 
 export interface BacklogDeps {
   readonly triggers: TriggerStore;

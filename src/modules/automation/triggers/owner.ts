@@ -1,6 +1,6 @@
 // Whose a trigger is, and which trigger a name means for a tenant.
 import { type Owned, storedName } from '../../../core/queue/submit/tenant-names.js';
-import type { TriggerStore } from './store.js';
+import type { TriggerStore } from './redis-store.js';
 
 /** A trigger that takes its tenant from each event is shared. */
 export const ownerOf = ({ task: { tenant } }: { readonly task: Owned }): Owned =>

@@ -3,8 +3,8 @@
 import type { CoreInstance, ProcessPorts } from '../../../core/instance.js';
 import type { CoreStores, Reading } from '../../../core/stores.js';
 import type { ErasureStores } from '../../tenancy/tenants/erased.js';
-import type { ThroughputStore } from '../../views/throughput/store.js';
-import type { TriggerStore } from './store.js';
+import type { ThroughputStore } from '../../views/throughput/redis-store.js';
+import type { TriggerStore } from './redis-store.js';
 
 export interface TriggerStores extends CoreStores {
   readonly triggers: TriggerStore;

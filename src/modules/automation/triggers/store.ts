@@ -1,4 +1,4 @@
-// The interface of the store of triggers.
+// What the store of triggers accepts and returns.
 import type { CheckedTrigger, TriggerDelivery } from './contract.js';
 
 /** Times are ms since 1970. */
@@ -83,38 +83,3 @@ export interface QueueReport {
 /** By the name of the trigger. */
 export type QueueReports = Readonly<Record<string, QueueReport>>;
 export const REPORTS_KEEP_MS = 15_000;
-
-/** Methods reject with STORE_UNAVAILABLE, and are safe to retry. */
-export interface TriggerStore {
-  /** Sorted by name. */
-  list(): Promise<readonly StoredTrigger[]>;
-  find(name: string): Promise<StoredTrigger | undefined>;
-  /** Compare-and-swap, where undefined means absent. Resolves to false if the stored trigger differs from `from`. */
-  swap(name: string, from: StoredTrigger | undefined, to: StoredTrigger | undefined): Promise<boolean>;
-  /** The task in the first of these receipts that exists. */
-  receipt(name: string, keys: readonly string[]): Promise<string | undefined>;
-  /**
-   * Reserves an id for the first delivery that has it. Resolves to false if it is reserved for a delivery with both another
-   * body and other work.
-   */
-  claim(name: string, key: string, fingerprint: Fingerprint, keepMs: number): Promise<boolean>;
-  /** Records the last definition of a topic trigger whose queue is to be drained. */
-  retire(trigger: StoredTrigger): Promise<void>;
-  /** Includes a trigger whose change was begun but not stored. */
-  retired(): Promise<readonly StoredTrigger[]>;
-  forgetRetired(trigger: StoredTrigger): Promise<void>;
-  /** Counts a delivery towards the limit of the current clock minute, unless it has a receipt. */
-  admit(name: string, keys: readonly string[], perMinute: number): Promise<Admission>;
-  /**
-   * Logs a delivery. With `receipts`, also stores them and counts the delivery; if one of them exists, does nothing and
-   * resolves to false.
-   */
-  record(name: string, delivery: TriggerDelivery, receipts?: Receipts): Promise<boolean>;
-  /** Newest first. */
-  deliveries(name: string): Promise<TriggerDelivery[]>;
-  /** By name. */
-  activity(): Promise<ReadonlyMap<string, Activity>>;
-  /** Replaces all reports. They are kept for REPORTS_KEEP_MS. */
-  setReports(reports: QueueReports): Promise<void>;
-  reports(): Promise<QueueReports>;
-}

@@ -1,4 +1,4 @@
--- Adds a party to a round of a sync point. See store.ts for the rules.
+-- Adds a party to a round of a sync point. See redis-store.ts for the rules.
 --
 -- ARGV[4..]:
 --   party

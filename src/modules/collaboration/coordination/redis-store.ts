@@ -1,4 +1,4 @@
-// The SyncStore on Redis. The scripts are in this folder.
+// The store of sync points. The scripts are in this folder.
 
 import type { Redis } from 'ioredis';
 import { digestOf } from '../../../base/json/digest.js';
@@ -6,9 +6,53 @@ import { Channels } from '../../../base/redis/channels.js';
 import { scanMembers } from '../../../base/redis/scan-members.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import type { Cancel } from '../../../base/time/clock.js';
-import { marked } from '../../../core/policies/untrusted/marked.js';
+import { type Marked, marked } from '../../../core/policies/untrusted/marked.js';
+import type { Owned } from '../../../core/queue/submit/tenant-names.js';
 import type { SyncKeys } from './keys.js';
-import type { Arrival, Arrived, RoundRef, RoundState, SyncStore } from './store.js';
+
+export interface Arrival extends Marked, Owned {
+  /** The id of the sync point. */
+  readonly id: string;
+  readonly party: string;
+  /** Sorted, without duplicates. */
+  readonly parties: readonly string[];
+  readonly atLeast: number;
+  /** If this arrival starts a round: how long the round accepts further arrivals. */
+  readonly timeoutMs: number;
+  /** An idempotency key. A repeated arrival gets its original round. */
+  readonly key?: string | undefined;
+  /** All arrivals of a task count for the party of its first arrival, whichever agent runs the task. */
+  readonly task?: string | undefined;
+}
+
+/** Round numbers restart at 1 after the retention period, so the closing time is part of a round's identity. */
+export interface RoundRef {
+  readonly number: number;
+  /** Unix time in ms, by the clock of the store. */
+  readonly closesAt: number;
+}
+
+export type Arrived =
+  | {
+      readonly outcome: 'arrived';
+      readonly round: RoundRef;
+      /** This arrival started the round. */
+      readonly isFirst: boolean;
+      /** The parties that have arrived, if this arrival made the round pass. */
+      readonly completes?: readonly string[];
+    }
+  /**
+   * 'stranger': the caller is not a party. 'conflict': a round with different parties or a different `atLeast` is still
+   * open. 'foreign': another tenant has arrived in the round.
+   */
+  | { readonly outcome: 'stranger' | 'conflict' | 'foreign' };
+
+export type RoundState =
+  /** `untrusted`: the first mark among the arrivals. */
+  | ({ readonly status: 'passed'; readonly arrived: readonly string[] } & Marked)
+  | { readonly status: 'waiting'; readonly leftMs: number }
+  /** The round closed with too few parties, or its retention period has ended. */
+  | { readonly status: 'expired' };
 
 const script = (name: string) => loadScript('modules/collaboration/coordination', name);
 const scripts = { arrive: script('arrive'), read: script('read'), review: script('review') };
@@ -20,13 +64,14 @@ export interface SyncStoreOptions {
   readonly now?: () => number;
 }
 
-export class RedisSyncStore implements SyncStore {
+/** Each method is atomic. Rejects with STORE_UNAVAILABLE if the outcome is unknown. */
+export class SyncStore {
   readonly #redis: Redis;
   readonly #keys: SyncKeys;
   readonly #options: SyncStoreOptions;
   readonly #notices: Channels<string>;
 
-  /** `redis` runs commands, `subscriber` is a second connection in subscribe mode. */
+  /** @internal `redis` runs commands, `subscriber` is a second connection in subscribe mode. */
   constructor(redis: Redis, subscriber: Redis, keys: SyncKeys, options: SyncStoreOptions = {}) {
     this.#redis = redis;
     this.#keys = keys;
@@ -34,6 +79,11 @@ export class RedisSyncStore implements SyncStore {
     this.#notices = new Channels(subscriber, (round) => [round]);
   }
 
+  /**
+   * A party that is in a waiting round stays in it. Otherwise it joins the oldest round after its last one that has not
+   * closed, or starts a new round. A round passes when `atLeast` parties have joined it; parties that join later do not
+   * change its result.
+   */
   async arrive({
     id,
     party,
@@ -66,11 +116,13 @@ export class RedisSyncStore implements SyncStore {
     return status === 'waiting' ? { status, leftMs: Number(value) } : { status: 'expired' };
   }
 
+  /** Applies the retention policy to every sync point. */
   async review(): Promise<void> {
     for await (const names of scanMembers(this.#redis, this.#keys.syncKept))
       await this.#run('review', '', [this.#options.retentionMs ?? 86_400_000, ...names]);
   }
 
+  /** Calls the listener whenever a round passes. Notifications can be lost when a connection drops. */
   onPassed(id: string, listener: () => void): Promise<Cancel> {
     return this.#notices.listen(this.#keys.syncChannel(id), listener);
   }

@@ -17,7 +17,7 @@ import { IdempotencyConflict } from '../../../core/queue/task/errors.js';
 import type { Votes } from '../votes/client.js';
 import { announceEnded } from '../votes/closer.js';
 import type { SyncHost } from './ports.js';
-import type { RoundRef, RoundState } from './store.js';
+import type { RoundRef, RoundState } from './redis-store.js';
 
 export interface SyncOptions {
   /**

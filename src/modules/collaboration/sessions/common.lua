@@ -30,7 +30,7 @@ local ALL = {
   KEY.sessionCategory(id, 'hypothesis'),
   KEY.sessionCategory(id, 'conclusion'),
 }
--- Must match `SESSION_LIMITS` in store.ts.
+-- Must match `SESSION_LIMITS` in redis-store.ts.
 local MAX_MEMBERS, MAX_FINDINGS, MAX_ACTIONS, MAX_QUESTIONS = 500, 100000, 10000, 10000
 
 -- -> the script's reply if the session accepts no changes | nil

@@ -1,6 +1,6 @@
 // Finds the actions of all sessions that await approval.
 import type { Action } from './contract.js';
-import type { SessionStore, UndecidedSession } from './store.js';
+import type { SessionStore, UndecidedSession } from './redis-store.js';
 
 /** Only the sessions that changed most recently are searched. */
 const MAX_SESSIONS = 1000;

@@ -2,7 +2,7 @@
 
 import type { CoreInstance, ProcessPorts } from '../../../core/instance.js';
 import type { CoreStores } from '../../../core/stores.js';
-import type { SessionStore } from './store.js';
+import type { SessionStore } from './redis-store.js';
 
 export interface SessionStores extends CoreStores {
   readonly sessions: SessionStore;

@@ -1,4 +1,4 @@
-// The SessionStore on Redis. Each write is a script. Reads need none, since findings and actions are numbered
+// The store of sessions. Each write is a script. Reads need none, since findings and actions are numbered
 // consecutively.
 
 import type { ChainableCommander, Redis } from 'ioredis';
@@ -8,7 +8,8 @@ import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '..
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { isoTime } from '../../../base/time/clock.js';
 import type { CoreKeys } from '../../../core/catalog.js';
-import { marked } from '../../../core/policies/untrusted/marked.js';
+import type { Decision } from '../../../core/journal/decisions.js';
+import { type Marked, marked } from '../../../core/policies/untrusted/marked.js';
 import type { Purge, Reviewed } from '../../../core/ports/retention/contract.js';
 import { type Owned, ownedBy } from '../../../core/queue/submit/tenant-names.js';
 import type { Untrusted } from '../../../core/queue/task/untrusted/contract.js';
@@ -21,20 +22,134 @@ import {
   type Category,
   type Finding,
 } from './contract.js';
-import type { SessionKeys } from './keys.js';
-import { SESSION } from './keys.js';
+import { SESSION, type SessionKeys } from './keys.js';
 import { isBefore, weightedOf, weightOf } from './rules.js';
-import type {
-  Claim,
-  Expertise,
-  Participant,
-  Refusal,
-  SessionRead,
-  SessionStore,
-  StoredSession,
-  StoredSummary,
-  Weight,
-} from './store.js';
+
+/** The capacity of a session. Must match `common.lua`. */
+export const SESSION_LIMITS = { participants: 500, findings: 100_000, actions: 10_000, questions: 10_000 } as const;
+export interface NewSession extends Marked {
+  readonly topic: string;
+  /** The tenant of the task that starts it. */
+  readonly tenant?: string | undefined;
+  readonly context: Readonly<Record<string, unknown>>;
+  /** A digest of topic, context and caller, which identifies a repeated start. */
+  readonly digest: string;
+  readonly focus?: string | undefined;
+  /** The types of actions that need approval. Default: DEFAULT_POLICY. */
+  readonly policy?: readonly ActionType[] | undefined;
+}
+
+/** Why a session refuses a change. `full`: one of SESSION_LIMITS is reached. */
+export type Refusal =
+  | { readonly outcome: 'unknown' }
+  | { readonly outcome: 'completed' }
+  | { readonly outcome: 'full'; readonly of: keyof typeof SESSION_LIMITS };
+
+/** `joined`: the caller became a participant with this call. */
+interface Done {
+  readonly outcome: 'done';
+  readonly joined: boolean;
+}
+
+/** A claimed or answered question. Times are ms since 1970. */
+export interface Claim {
+  readonly question: string;
+  readonly by: string;
+  /** When the claim ends, if there is no answer by then. */
+  readonly ends?: number;
+  /** The claiming agent's instance. The claim also expires with that instance's lease. */
+  readonly instance?: string;
+  /** The number of the finding that answers it. */
+  readonly finding?: string;
+}
+
+export interface PostedFinding {
+  readonly finding: Omit<Finding, 'id' | 'at' | 'status'>;
+  /** Identifies a repeated finding by the same caller. */
+  readonly digest: string;
+  /** The digest of the question that it answers. */
+  readonly question?: string | undefined;
+}
+
+/** `requires_approval`: the proposer asks for approval. The store may require it too. */
+export type ProposedAction = Pick<Action, 'by' | 'task' | 'type' | 'target' | 'parameters' | 'requires_approval'>;
+
+export interface ProposeOptions {
+  /** A second digest of the same action, which is tried first. */
+  readonly alias?: string | undefined;
+  /** Who would use an approval, as in use(). */
+  readonly user?: string | undefined;
+  /** Adds the action although the same one was rejected. It then needs approval. */
+  readonly shouldRetry?: boolean | undefined;
+}
+
+/** A status transition of an action, and who made it. */
+export interface ActionStep {
+  readonly from: ActionStatus;
+  readonly to: ActionStatus;
+  /** The target of an action that is rejected. Later actions on it need approval. */
+  readonly guards?: string;
+  /** Recorded for the journal if the action moves. */
+  readonly decision?: Decision | undefined;
+  readonly details: Partial<Pick<Action, 'decided_by' | 'reason' | 'ended_by' | 'result' | 'error'>>;
+}
+
+export interface Participant {
+  readonly name: string;
+  readonly joinedAt: number;
+  /** It was in the registry when it joined. */
+  readonly isAgent?: true;
+  readonly focus?: string;
+}
+
+/** The findings of one participant in one category, as sums. */
+export interface Weight {
+  readonly name: string;
+  readonly category: Category;
+  /** Sum of 5 + number of evidence items. */
+  readonly weight: number;
+  /** The sum of each weight multiplied by its finding's confidence in millionths. */
+  readonly weighted: number;
+}
+
+/** The number of an agent's findings that were graded in completed sessions, and the number that were correct. */
+export type Expertise = Readonly<Partial<Record<Category, { readonly judged: number; readonly right: number }>>>;
+
+export interface StoredSummary extends Marked, Owned {
+  readonly id: string;
+  readonly topic: string;
+  readonly startedBy: string;
+  readonly startedAt: number;
+  readonly changedAt: number;
+  readonly findings: number;
+  readonly actions: number;
+  readonly completedAt?: number;
+}
+
+export interface UndecidedSession extends Pick<StoredSummary, 'id' | 'topic' | 'actions'> {
+  /** How many of its first actions are known to be decided. */
+  readonly decided: number;
+}
+
+export interface StoredSession extends StoredSummary {
+  readonly context: Readonly<Record<string, unknown>>;
+  readonly version: number;
+  readonly policy?: readonly ActionType[];
+  readonly participants: readonly Participant[];
+  readonly weights: readonly Weight[];
+  /** The expertise of each author of a finding, by name. */
+  readonly expertise: ReadonlyMap<string, Expertise>;
+  /** Claimed questions without an answer, at most 100. */
+  readonly asking: readonly Claim[];
+  readonly outcome?: string;
+  readonly completedBy?: string;
+}
+
+export interface SessionRead {
+  /** Reads only entries after this number. */
+  readonly after: number;
+  readonly limit: number;
+}
 
 const script = (name: string) => loadScript('modules/collaboration/sessions', name);
 const scripts = {
@@ -58,13 +173,18 @@ const MAX_ASKING = 100;
 
 type Hash = Readonly<Record<string, string>>;
 
-export class RedisSessionStore implements SessionStore {
+/**
+ * Each method is atomic except find(), which reads its parts separately. `by` is the authenticated caller, who becomes
+ * a participant by changing the session. A session expires one retention period after its last change. Methods reject
+ * with STORE_UNAVAILABLE if the outcome is unknown.
+ */
+export class SessionStore {
   readonly #redis: Redis;
   readonly #keys: SessionKeys & CoreKeys;
   readonly #options: { readonly retentionMs?: number };
   readonly #now: (() => number) | undefined;
 
-  /** `now`, for tests only: the time for the scripts, in ms. */
+  /** @internal `now`, for tests only: the time for the scripts, in ms. */
   constructor(
     redis: Redis,
     keys: SessionKeys & CoreKeys,
@@ -100,9 +220,12 @@ export class RedisSessionStore implements SessionStore {
     return read(reply);
   }
 
+  /** 'repeated': the same caller started it with the same topic and context before. */
   async start(
-    ...[id, by, { topic, context, digest, focus, policy, tenant, untrusted }]: Parameters<SessionStore['start']>
-  ) {
+    id: string,
+    by: string,
+    { topic, context, digest, focus, policy, tenant, untrusted }: NewSession,
+  ): Promise<'started' | 'repeated' | 'exists'> {
     const reply = await this.#run('start', id, by, [
       topic,
       JSON.stringify(context),
@@ -115,33 +238,60 @@ export class RedisSessionStore implements SessionStore {
     return reply as 'started' | 'repeated' | 'exists';
   }
 
+  /** Marks a session, unless it has a mark. Call it before untrusted work writes. false: there is no such session. */
   async mark(id: string, mark: Untrusted): Promise<boolean> {
     return (await this.#run('mark', id, '', [textOf(mark)])) === 1;
   }
 
+  /** undefined: there is no such session. */
   async ownerOf(id: string): Promise<Owned | undefined> {
     const fields = [SESSION.started_at.stored, SESSION.tenant.stored];
     const [startedAt, tenant] = await this.#read(() => this.#redis.hmget(this.#keys.session(id), ...fields));
     return startedAt === null ? undefined : ownedBy(tenant ?? undefined);
   }
 
+  /** Call it after a read, so that the mark covers everything that was read. */
   async markOf(id: string): Promise<Untrusted | undefined> {
     const json = await this.#read(() => this.#redis.hget(this.#keys.session(id), SESSION.untrusted.stored));
     return json === null ? undefined : JSON.parse(json);
   }
 
-  join(id: string, by: string, focus?: string) {
+  /** Omitting `focus` keeps the previous one. */
+  join(id: string, by: string, focus?: string): Promise<Done | Refusal> {
     return this.#ask('join', id, by, [textOf(focus)], done);
   }
 
-  update(...[id, by, version, context, call, isDurable]: Parameters<SessionStore['update']>) {
+  /**
+   * Returns 'changed' without writing if the context has another version. `call` is a unique id that deduplicates the
+   * call until the next update, or with `isDurable` for the life of the session.
+   */
+  update(
+    id: string,
+    by: string,
+    version: number,
+    context: Readonly<Record<string, unknown>>,
+    call: string,
+    isDurable?: boolean,
+  ): Promise<
+    (Done & { readonly version: number }) | { readonly outcome: 'changed'; readonly version: number } | Refusal
+  > {
     return this.#ask('update', id, by, [version, JSON.stringify(context), call, isDurable ? 1 : 0], (reply) => {
       const now = { version: Number(reply[2]) };
       return reply[0] === 'changed' ? { outcome: 'changed' as const, ...now } : { ...done(reply), ...now };
     });
   }
 
-  ask(...[id, by, { digest, text }, forMs, call]: Parameters<SessionStore['ask']>) {
+  /**
+   * Claims a question, unless it is already claimed or answered. `call` is a unique id. In a handler it starts with
+   * '<task>/<attempt>/', and a later attempt can take over the claim.
+   */
+  ask(
+    id: string,
+    by: string,
+    { digest, text }: { readonly digest: string; readonly text: string },
+    forMs: number,
+    call: string,
+  ): Promise<(Done & { readonly granted: boolean; readonly claim: Claim }) | Refusal> {
     const claim = jsonForLua({ question: text, by });
     return this.#ask('ask', id, by, [digest, claim, Math.round(forMs), call], (reply) => ({
       ...done(reply),
@@ -150,11 +300,20 @@ export class RedisSessionStore implements SessionStore {
     }));
   }
 
-  release(id: string, by: string, digest: string) {
+  /** `released` is false if the caller had not claimed it, or if it has an answer. */
+  release(id: string, by: string, digest: string): Promise<(Done & { readonly released: boolean }) | Refusal> {
     return this.#ask('release', id, by, [digest], (reply) => ({ ...done(reply), released: reply[2] === 1 }));
   }
 
-  post(...[id, by, { finding, digest, question }]: Parameters<SessionStore['post']>) {
+  /**
+   * Deduplicates findings by the same caller, except for a test whose result has since been overturned. 'missing': the
+   * hypothesis `finding.tests` does not exist.
+   */
+  post(
+    id: string,
+    by: string,
+    { finding, digest, question }: PostedFinding,
+  ): Promise<(Done & { readonly id: string; readonly isNew: boolean }) | { readonly outcome: 'missing' } | Refusal> {
     const { category, evidence, confidence, answers, tests, holds } = finding;
     const args = [
       category,
@@ -172,18 +331,40 @@ export class RedisSessionStore implements SessionStore {
     );
   }
 
-  propose(...[id, by, proposed, digest, { alias, user = '', shouldRetry } = {}]: Parameters<SessionStore['propose']>) {
+  /**
+   * Returns the earlier action with this digest if it is pending, was rejected, or has an approval that no other user
+   * holds. A new action needs approval if the proposer asks for it, if the policy lists its type, or if an action on
+   * its target was rejected. An automatically approved action is not returned if a new one would need approval.
+   */
+  propose(
+    id: string,
+    by: string,
+    proposed: ProposedAction,
+    digest: string,
+    { alias, user = '', shouldRetry }: ProposeOptions = {},
+  ): Promise<(Done & { readonly id: string; readonly isNew: boolean }) | Refusal> {
     const { requires_approval: asks, ...action } = proposed;
     const terms = [action.type, action.target, asks ? 1 : 0, shouldRetry ? 1 : 0, user];
     const digests = alias === undefined ? [digest] : [alias, digest];
     return this.#ask('propose', id, by, [jsonForLua(action), ...terms, ...digests], added);
   }
 
+  /** Assigns an action's approval to the first user. false if another user holds it or the action does not exist. */
   async use(id: string, action: string, user: string): Promise<boolean> {
     return (await this.#run('use', id, '', [action, user])) === 1;
   }
 
-  async move(...[id, action, { from, to, details, guards = '', decision }]: Parameters<SessionStore['move']>) {
+  /** `moved` is false if the same step was made before. 'conflict': the action has another status. */
+  async move(
+    id: string,
+    action: string,
+    { from, to, details, guards = '', decision }: ActionStep,
+  ): Promise<
+    | { readonly outcome: 'done'; readonly moved: boolean }
+    | { readonly outcome: 'conflict'; readonly status: ActionStatus }
+    | { readonly outcome: 'missing' }
+    | { readonly outcome: 'unknown' }
+  > {
     const part = to === 'approved' || to === 'rejected' ? 'p' : 'e';
     const reply = (await this.#run('move', id, '', [
       action,
@@ -200,7 +381,29 @@ export class RedisSessionStore implements SessionStore {
     return outcome === 'missing' ? ({ outcome } as const) : ({ outcome: 'unknown' } as const);
   }
 
-  complete(...[id, by, { outcome, right, digest }]: Parameters<SessionStore['complete']>) {
+  /**
+   * With `right`, all findings are graded and count toward the expertise of their authors. `digest` identifies a
+   * repeated completion by the same caller. 'missing': an id in `right` does not exist.
+   */
+  complete(
+    id: string,
+    by: string,
+    {
+      outcome,
+      right,
+      digest,
+    }: { readonly outcome: string; readonly right?: readonly string[] | undefined; readonly digest: string },
+  ): Promise<
+    | {
+        readonly outcome: 'done';
+        readonly isNew: boolean;
+        readonly findings: number;
+        readonly startedAt: number;
+        readonly participants: readonly string[];
+      }
+    | { readonly outcome: 'missing'; readonly finding: string }
+    | Refusal
+  > {
     const args = [outcome, digest, right === undefined ? 0 : 1, (right ?? []).join(' ')];
     return this.#ask('complete', id, by, args, (reply) => {
       if (reply[0] === 'missing') return { outcome: 'missing' as const, finding: String(reply[1]) };
@@ -246,7 +449,8 @@ export class RedisSessionStore implements SessionStore {
     };
   }
 
-  async list(...[limit, before]: Parameters<SessionStore['list']>): Promise<readonly StoredSummary[]> {
+  /** Most recently changed first. `before` is an exclusive cursor on the time of change and the id. */
+  async list(limit: number, before?: { readonly at: number; readonly id: string }): Promise<readonly StoredSummary[]> {
     const key = this.#keys.sessions;
     const found: StoredSummary[] = [];
     const upTo = before?.at ?? '+inf';
@@ -263,7 +467,8 @@ export class RedisSessionStore implements SessionStore {
     return found.slice(0, limit);
   }
 
-  async undecided(limit: number): ReturnType<SessionStore['undecided']> {
+  /** Those of the `limit` most recently changed sessions that may have actions which await approval. */
+  async undecided(limit: number): Promise<readonly UndecidedSession[]> {
     const { sessions, decidedSessions, session } = this.#keys;
     const changes = await this.#read(() =>
       this.#redis.zrevrangebyscore(sessions, '+inf', '-inf', 'WITHSCORES', 'LIMIT', 0, limit),
@@ -278,10 +483,12 @@ export class RedisSessionStore implements SessionStore {
     });
   }
 
+  /** Call after the referrers of a session have changed, since it has no expiry while it has any. */
   async applyRetention(id: string): Promise<void> {
     await this.#run('review', id, '', ['', 0]);
   }
 
+  /** Applies the policy, or a purge, to every session. A purge deletes only completed ones. */
   async *review(purge?: Purge): AsyncGenerator<Reviewed> {
     const terms = [purge?.before ?? '', purge?.dryRun ? 1 : 0];
     for await (const ids of scanMembers(this.#redis, this.#keys.sessions)) {
@@ -291,7 +498,11 @@ export class RedisSessionStore implements SessionStore {
     }
   }
 
-  async findings(...[id, { after, limit, category }]: Parameters<SessionStore['findings']>) {
+  /** In the order they were reported. undefined if the session does not exist. */
+  async findings(
+    id: string,
+    { after, limit, category }: SessionRead & { readonly category?: Category | undefined },
+  ): Promise<readonly Finding[] | undefined> {
     const key = this.#keys.sessionFindings(id);
     const numbers =
       category === undefined ? following(after, limit) : await this.#ofCategory(id, category, after, limit);

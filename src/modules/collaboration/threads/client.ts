@@ -20,8 +20,8 @@ import { MessageNotFound, NotARecipient, NotInThread, ThreadClosed, ThreadFull, 
 import { Inbox } from './inbox.js';
 import type { ThreadHost } from './ports.js';
 import { toMessage, toThread } from './records.js';
+import type { StoredThread, ThreadCursor, UnreadCursor } from './redis-store.js';
 import { MAX_BYTES, MAX_MESSAGES } from './rules.js';
-import type { StoredThread, ThreadCursor, UnreadCursor } from './store.js';
 
 export interface ThreadOptions {
   /**

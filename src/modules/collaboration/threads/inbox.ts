@@ -9,7 +9,7 @@ import { type Watch, watch } from '../../../core/messaging/events/watch.js';
 import type { MessageRecord } from './contract.js';
 import type { ThreadHost } from './ports.js';
 import { toMessage } from './records.js';
-import type { StoredMessage, UnreadCursor } from './store.js';
+import type { StoredMessage, UnreadCursor } from './redis-store.js';
 
 const NAME = 'messages';
 const PAGE_SIZE = 100;

@@ -2,7 +2,7 @@
 
 import type { CoreInstance, ProcessPorts } from '../../../core/instance.js';
 import type { CoreStores } from '../../../core/stores.js';
-import type { ThreadStore } from './store.js';
+import type { ThreadStore } from './redis-store.js';
 
 export interface ThreadStores extends CoreStores {
   readonly threads: ThreadStore;

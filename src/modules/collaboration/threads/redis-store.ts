@@ -1,7 +1,8 @@
-// The ThreadStore on Redis. The scripts are in this folder.
+// The store of threads and messages. The scripts are in this folder.
 
 import type { Redis } from 'ioredis';
 import { digestOf } from '../../../base/json/digest.js';
+import type { Json } from '../../../base/json/value.js';
 import { MAX_PARTICIPANTS, readMessageId } from '../../../base/names.js';
 import { chronologicalKey } from '../../../base/paging.js';
 import { Channels } from '../../../base/redis/channels.js';
@@ -10,27 +11,100 @@ import { scanMembers } from '../../../base/redis/scan-members.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Cancel } from '../../../base/time/clock.js';
-import { marked } from '../../../core/policies/untrusted/marked.js';
+import { type Marked, marked } from '../../../core/policies/untrusted/marked.js';
 import type { Purge, Reviewed } from '../../../core/ports/retention/contract.js';
-import { ownedBy } from '../../../core/queue/submit/tenant-names.js';
+import { type Owned, ownedBy } from '../../../core/queue/submit/tenant-names.js';
 import type { Untrusted } from '../../../core/queue/task/untrusted/contract.js';
 import { replies } from '../../../core/tasks/queries/reading.js';
 import type { ThreadState } from './contract.js';
-import type { ThreadKeys } from './keys.js';
-import { THREAD } from './keys.js';
+import { THREAD, type ThreadKeys } from './keys.js';
 import { IDLE_MS, MAX_BYTES, MAX_MESSAGES, matchesQuery } from './rules.js';
-import type {
-  MessageContent,
-  NewThread,
-  SendResult,
-  StoredMessage,
-  StoredThread,
-  ThreadPage,
-  ThreadQuery,
-  ThreadStore,
-  UnreadCursor,
-  UnreadPage,
-} from './store.js';
+
+export interface NewThread extends Marked {
+  readonly id: string;
+  readonly subject: string;
+  /** The tenant of the task that opens it. */
+  readonly tenant?: string | undefined;
+  /** The first participant is the one that opens the thread. */
+  readonly participants: readonly string[];
+  readonly task?: string | undefined;
+  readonly ticket?: string | undefined;
+  readonly type?: string | undefined;
+  readonly metadata?: Readonly<Record<string, Json>> | undefined;
+  /** With an idempotency key: a digest of the request. */
+  readonly digest?: string | undefined;
+}
+
+/** Times are Unix times in ms, by the clock of the store. */
+export interface StoredThread extends Omit<NewThread, 'digest'> {
+  readonly status: ThreadState;
+  /** The number of messages. Messages are numbered from 1. */
+  readonly messages: number;
+  readonly openedBy: string;
+  readonly openedAt: number;
+  readonly lastMessageAt?: number | undefined;
+  readonly endedBy?: string | undefined;
+  readonly endedAt?: number | undefined;
+}
+
+export interface MessageContent extends Marked, Owned {
+  readonly from: string;
+  /** undefined: all participants except the sender. */
+  readonly to?: string | undefined;
+  readonly type: string;
+  readonly text: string;
+  readonly metadata?: Readonly<Record<string, Json>> | undefined;
+}
+
+export interface StoredMessage extends MessageContent {
+  readonly thread: string;
+  readonly number: number;
+  readonly sentAt: number;
+  readonly readBy: readonly { readonly by: string; readonly at: number }[];
+}
+
+export type SendResult =
+  /** 'repeated': the message was already sent with the same idempotency key. */
+  | { readonly outcome: 'sent' | 'repeated'; readonly number: number }
+  /**
+   * Nothing was sent.
+   * - 'ended': the thread is closed or archived.
+   * - 'full': the thread has reached its message or byte limit.
+   * - 'crowded': adding the sender would exceed the participant limit.
+   * - 'stranger': the recipient is not a participant.
+   * - 'conflict': a different message was sent with the same idempotency key.
+   */
+  | { readonly outcome: 'unknown' | 'ended' | 'full' | 'crowded' | 'stranger' | 'conflict' };
+
+/** A position in a list of threads. */
+export type ThreadCursor = Pick<StoredThread, 'id' | 'openedAt'>;
+
+export interface ThreadQuery {
+  /** Only threads with this agent or person as a participant. */
+  readonly agent?: string | undefined;
+  readonly task?: string | undefined;
+  readonly ticket?: string | undefined;
+  readonly status?: ThreadState | undefined;
+  readonly after?: ThreadCursor | undefined;
+  readonly limit: number;
+}
+
+/**
+ * `next`: the position at which to continue, or undefined on the last page. Any page may have fewer than `limit` items.
+ */
+export interface ThreadPage {
+  readonly threads: readonly StoredThread[];
+  readonly next?: ThreadCursor | undefined;
+}
+
+export interface UnreadCursor extends ThreadCursor {
+  readonly number: number;
+}
+
+export interface UnreadPage {
+  readonly messages: readonly StoredMessage[];
+  readonly next?: UnreadCursor | undefined;
+}
 
 const script = (name: string) => loadScript('modules/collaboration/threads', name);
 const scripts = {
@@ -59,13 +133,14 @@ interface Notice {
   readonly number: number;
 }
 
-export class RedisThreadStore implements ThreadStore {
+/** Each method is atomic. Rejects with STORE_UNAVAILABLE if the outcome is unknown. */
+export class ThreadStore {
   readonly #redis: Redis;
   readonly #keys: ThreadKeys;
   readonly #options: ThreadStoreOptions;
   readonly #sent: Channels<Notice>;
 
-  /** `redis` runs commands, `subscriber` is a second connection in subscribe mode. */
+  /** @internal `redis` runs commands, `subscriber` is a second connection in subscribe mode. */
   constructor(redis: Redis, subscriber: Redis, keys: ThreadKeys, options: ThreadStoreOptions = {}) {
     this.#redis = redis;
     this.#keys = keys;
@@ -81,7 +156,11 @@ export class RedisThreadStore implements ThreadStore {
     return runScript(this.#redis, scripts[name], [this.#keys.prefix, now?.() ?? '', retentionMs, idleMs, ...args]);
   }
 
-  async open(thread: NewThread): ReturnType<ThreadStore['open']> {
+  /**
+   * 'repeated': a thread with this id and digest exists. 'conflict': a thread with this id and a different digest
+   * exists.
+   */
+  async open(thread: NewThread): Promise<'opened' | 'repeated' | 'conflict'> {
     const { id, subject, task, ticket, digest, participants, type, metadata } = thread;
     const args = [
       id,
@@ -98,6 +177,7 @@ export class RedisThreadStore implements ThreadStore {
     return (await this.#run('open', args)) as 'opened' | 'repeated' | 'conflict';
   }
 
+  /** A sender that is not yet a participant joins the thread. */
   async send(thread: string, message: MessageContent, idempotencyKey?: string): Promise<SendResult> {
     // A repeated call may have acquired a mark, and is still the same message.
     const { untrusted, tenant, ...content } = message;
@@ -109,6 +189,7 @@ export class RedisThreadStore implements ThreadStore {
     return (number === undefined ? { outcome } : { outcome, number }) as SendResult;
   }
 
+  /** false: the thread had already ended. undefined: there is no such thread. */
   async close(id: string, by: string): Promise<boolean | undefined> {
     const answer = await this.#run('close', [id, by]);
     return answer === -1 ? undefined : answer === 1;
@@ -118,6 +199,7 @@ export class RedisThreadStore implements ThreadStore {
     return (await this.#load([id]))[0];
   }
 
+  /** Newest first. */
   async list(query: ThreadQuery): Promise<ThreadPage> {
     const { agent, task, ticket, after, limit } = query;
     const { threads: all, threadsBy } = this.#keys;
@@ -146,14 +228,20 @@ export class RedisThreadStore implements ThreadStore {
     }
   }
 
+  /**
+   * The messages after number `after`, oldest first. Returns at most `limit`, or fewer if they are large, but at least
+   * one if any exists.
+   */
   async messages(thread: string, after: number, limit: number): Promise<readonly StoredMessage[]> {
     return toMessages((await this.#run('messages', [thread, after, limit])) as string[]);
   }
 
-  async read(thread: string, number: number, who: string): ReturnType<ThreadStore['read']> {
+  /** Stores a read receipt. 'repeated': the receipt exists. 'stranger': the reader is not a recipient. */
+  async read(thread: string, number: number, who: string): Promise<'read' | 'repeated' | 'stranger' | 'unknown'> {
     return (await this.#run('read', [thread, number, who])) as Awaited<ReturnType<ThreadStore['read']>>;
   }
 
+  /** A participant's unread messages, by thread and oldest first. The page size is limited as in messages(). */
   async unread(who: string, limit: number, after?: UnreadCursor): Promise<UnreadPage> {
     const from = after === undefined ? ['', ''] : [chronologicalKey(after), after.number];
     const [found, openedAt] = (await this.#run('unread', [who, limit, ...from])) as [string[], number];
@@ -163,11 +251,16 @@ export class RedisThreadStore implements ThreadStore {
     return { messages, next: { id: last.thread, openedAt, number: last.number } };
   }
 
-  async sweep(limit: number): ReturnType<ThreadStore['sweep']> {
+  /**
+   * Archives idle threads, and deletes threads whose retention period has ended. `examined` counts both; if it equals
+   * `limit`, more threads may be due.
+   */
+  async sweep(limit: number): Promise<{ readonly examined: number; readonly archived: readonly StoredThread[] }> {
     const [examined, ids] = (await this.#run('sweep', [limit])) as [number, string[]];
     return { examined, archived: await this.#load(ids) };
   }
 
+  /** Applies the policy, or a purge, to every thread that has ended. */
   async *review(purge?: Purge): AsyncGenerator<Reviewed> {
     for await (const ids of scanMembers(this.#redis, this.#keys.threadTimes)) {
       const reply = await this.#run('sweep', ['', purge?.before ?? '', purge?.dryRun ? 1 : 0, ...ids]);
@@ -176,6 +269,10 @@ export class RedisThreadStore implements ThreadStore {
     }
   }
 
+  /**
+   * Calls the listener with the thread and number of every new message for `who`. Notifications can be lost when a
+   * connection drops.
+   */
   onMessage(who: string, listener: (thread: string, number: number) => void): Promise<Cancel> {
     return this.#sent.listen(this.#keys.messageChannel(who), ({ thread, number }) => listener(thread, number));
   }

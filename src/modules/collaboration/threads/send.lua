@@ -10,7 +10,7 @@
 --   maximum number of messages, bytes and participants per thread
 -- Reply:
 --   {"sent" | "repeated", its number}
---   {"unknown" | "ended" | "full" | "crowded" | "stranger" | "conflict"}, see store.ts
+--   {"unknown" | "ended" | "full" | "crowded" | "stranger" | "conflict"}, see redis-store.ts
 
 -- @include common
 

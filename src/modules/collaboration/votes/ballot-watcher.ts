@@ -5,7 +5,7 @@ import { reportFailure } from '../../../base/async/service.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import { type Watch, watch } from '../../../core/messaging/events/watch.js';
 import type { VoteHost } from './ports.js';
-import type { StoredVote } from './store.js';
+import type { StoredVote } from './redis-store.js';
 
 const NAME = 'ballots';
 const PAGE_SIZE = 100;

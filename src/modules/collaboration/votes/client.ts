@@ -33,8 +33,8 @@ import { BallotWatcher } from './ballot-watcher.js';
 import { announceEnded } from './closer.js';
 import { BallotCast, NotAVoter, VoteNotFound, VoteOver } from './errors.js';
 import type { VoteHost } from './ports.js';
+import type { StoredBallot, StoredVote, VoteQuery, VoteStore } from './redis-store.js';
 import { proposedAction } from './rules.js';
-import type { StoredBallot, StoredVote, VoteQuery, VoteStore } from './store.js';
 
 const VOTE_OPTIONS: NamesOf<VoteOptions> = {
   voters: true,

@@ -4,7 +4,7 @@
 import { inBackground, repeat, type Service } from '../../../base/async/service.js';
 import { whenPending } from '../../../core/pending-work.js';
 import type { VoteHost } from './ports.js';
-import type { StoredVote } from './store.js';
+import type { StoredVote } from './redis-store.js';
 
 const INTERVAL_MS = 1000;
 const SWEEP_BATCH_SIZE = 100;

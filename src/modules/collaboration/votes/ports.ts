@@ -3,7 +3,7 @@
 import type { CoreInstance, ProcessPorts } from '../../../core/instance.js';
 import type { PendingWork, WorkKind } from '../../../core/pending-work.js';
 import type { CoreStores } from '../../../core/stores.js';
-import type { VoteStore } from './store.js';
+import type { VoteStore } from './redis-store.js';
 
 export interface VoteStores extends CoreStores {
   readonly votes: VoteStore;

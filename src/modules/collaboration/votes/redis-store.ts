@@ -1,4 +1,4 @@
-// The VoteStore on Redis. The scripts are in this folder.
+// The store of votes. The scripts are in this folder.
 
 import type { Redis } from 'ioredis';
 import { chronologicalKey } from '../../../base/paging.js';
@@ -14,9 +14,61 @@ import type { BallotSpec, Decision, Quorum } from '../../../core/ports/votes/con
 import { ownedBy } from '../../../core/queue/submit/tenant-names.js';
 import { strictest, type Untrusted } from '../../../core/queue/task/untrusted/contract.js';
 import { replies } from '../../../core/tasks/queries/reading.js';
-import type { VoteKeys } from './keys.js';
-import { VOTE } from './keys.js';
-import type { CastResult, NewVote, StoredBallot, StoredVote, VoteQuery, VoteStore } from './store.js';
+import { VOTE, type VoteKeys } from './keys.js';
+import type { Counts, Terms } from './rules.js';
+
+export interface NewVote extends Terms, Marked {
+  readonly id: string;
+  readonly question: string;
+  /** The tenant of the task that opens it. */
+  readonly tenant?: string | undefined;
+  readonly voters: readonly string[];
+  readonly openedBy: string;
+  /** The maximum time that the vote stays open. */
+  readonly timeoutMs: number;
+  /** With an idempotency key: a digest of the request. */
+  readonly digest?: string;
+}
+
+export interface StoredBallot extends BallotSpec {
+  readonly voter: string;
+  /** Unix time in ms. */
+  readonly at: number;
+}
+
+/**
+ * Times are Unix times in ms, by the clock of the store. `untrusted` is the mark of the opener or, once the vote has
+ * ended and shows its ballots, of the first marked ballot.
+ */
+export interface StoredVote extends Omit<NewVote, 'timeoutMs' | 'digest'> {
+  readonly openedAt: number;
+  readonly closesAt: number;
+  /** undefined while the vote is open. */
+  readonly result?: Counts & { readonly decision: Decision; readonly endedAt: number };
+}
+
+export type CastResult =
+  /** `ended`: this ballot decided the vote. */
+  | { readonly outcome: 'counted'; readonly ended?: StoredVote }
+  /**
+   * Nothing was changed.
+   * - 'repeated': the same ballot was already counted.
+   * - 'cast': a different ballot was already counted.
+   * - 'stranger': the caller is not a voter.
+   * - 'over': the vote has ended.
+   * - 'unknown': there is no such vote.
+   */
+  | { readonly outcome: 'repeated' | 'cast' | 'stranger' | 'over' | 'unknown' };
+
+export interface VoteQuery {
+  /** Only open votes. */
+  readonly isOpen?: boolean;
+  /** Only open votes that wait for the ballot of this voter. */
+  readonly waitingFor?: string;
+  /** Only votes that come after this one in the list. */
+  readonly after?: Pick<StoredVote, 'id' | 'openedAt'>;
+  readonly limit: number;
+}
 
 const script = (name: string) => loadScript('modules/collaboration/votes', name);
 const scripts = { open: script('open'), cast: script('cast'), keep: script('keep'), sweep: script('sweep') };
@@ -28,13 +80,14 @@ export interface VoteStoreOptions {
   readonly now?: () => number;
 }
 
-export class RedisVoteStore implements VoteStore {
+/** Each method is atomic. Rejects with STORE_UNAVAILABLE if the outcome is unknown. */
+export class VoteStore {
   readonly #redis: Redis;
   readonly #keys: VoteKeys;
   readonly #options: VoteStoreOptions;
   readonly #notices: Channels<string>;
 
-  /** `redis` runs commands, `subscriber` is a second connection in subscribe mode. */
+  /** @internal `redis` runs commands, `subscriber` is a second connection in subscribe mode. */
   constructor(redis: Redis, subscriber: Redis, keys: VoteKeys, options: VoteStoreOptions = {}) {
     this.#redis = redis;
     this.#keys = keys;
@@ -47,7 +100,10 @@ export class RedisVoteStore implements VoteStore {
     return runScript(this.#redis, scripts[name], [this.#keys.prefix, now?.() ?? '', retentionMs, ...args]);
   }
 
-  async open(vote: NewVote): ReturnType<VoteStore['open']> {
+  /**
+   * 'repeated': a vote with this id and digest exists. 'conflict': a vote with this id and a different digest exists.
+   */
+  async open(vote: NewVote): Promise<'opened' | 'repeated' | 'conflict'> {
     const { id, question, quorum, thousandths, openedBy, timeoutMs, digest, voters } = vote;
     const terms = [quorum, thousandths ?? '', openedBy, timeoutMs, digest ?? ''];
     const about = [vote.tenant ?? '', JSON.stringify(vote.untrusted) ?? ''];
@@ -55,6 +111,10 @@ export class RedisVoteStore implements VoteStore {
     return answer as 'opened' | 'repeated' | 'conflict';
   }
 
+  /**
+   * Only the first ballot of each voter counts. Ends the vote as soon as the remaining ballots cannot change its
+   * result. With `acceptsLate`, a ballot still counts after that until the vote's time is up.
+   */
   async cast(
     id: string,
     voter: string,
@@ -72,10 +132,15 @@ export class RedisVoteStore implements VoteStore {
     return (await this.#load([id]))[0];
   }
 
+  /**
+   * Records whether a task still has to read the result. A vote with such readers outlives its retention, until KEPT_MS
+   * after its end. No effect on an unknown vote.
+   */
   async keep(id: string, reader: string, isNeeded: boolean): Promise<void> {
     await this.#run('keep', [id, reader, isNeeded ? 1 : 0]);
   }
 
+  /** The ballots of a vote, in the order of its voters. Empty while it is open. */
   async ballots({ id, voters, result }: StoredVote): Promise<readonly StoredBallot[]> {
     if (result === undefined) return [];
     const stored = await this.#query(() => this.#redis.hgetall(this.#keys.ballots(id)));
@@ -87,6 +152,7 @@ export class RedisVoteStore implements VoteStore {
     });
   }
 
+  /** Newest first. */
   async list({ isOpen, waitingFor, after, limit }: VoteQuery): Promise<readonly StoredVote[]> {
     const { votes, openVotes, votesDue } = this.#keys;
     const key = waitingFor !== undefined ? votesDue(waitingFor) : isOpen === true ? openVotes : votes;
@@ -95,7 +161,11 @@ export class RedisVoteStore implements VoteStore {
     return this.#load(places.map((place) => place.slice(place.indexOf(' ') + 1)));
   }
 
-  async sweep(limit: number): ReturnType<VoteStore['sweep']> {
+  /**
+   * Ends votes that have timed out, and deletes those whose retention period has ended. `examined` counts both; if it
+   * equals `limit`, more votes may be due.
+   */
+  async sweep(limit: number): Promise<{ readonly examined: number; readonly expired: readonly StoredVote[] }> {
     const [examined, found] = (await this.#run('sweep', [limit])) as [number, (string | string[])[]];
     const expired: StoredVote[] = [];
     for (let i = 0; i < found.length; i += 2)
@@ -103,6 +173,7 @@ export class RedisVoteStore implements VoteStore {
     return { examined, expired };
   }
 
+  /** Applies the policy, or a purge, to every vote that has ended. */
   async *review(purge?: Purge): AsyncGenerator<Reviewed> {
     for await (const ids of scanMembers(this.#redis, this.#keys.voteTimes)) {
       const reply = await this.#run('sweep', ['', purge?.before ?? '', purge?.dryRun ? 1 : 0, ...ids]);
@@ -111,10 +182,12 @@ export class RedisVoteStore implements VoteStore {
     }
   }
 
+  /** Calls the listener whenever a vote is opened for this voter. Notifications can be lost when a connection drops. */
   onOpened(voter: string, listener: () => void): Promise<Cancel> {
     return this.#notices.listen(this.#keys.votesDueChannel(voter), listener);
   }
 
+  /** Calls the listener with the id of every vote that ends. Notifications can be lost when a connection drops. */
   onEnded(listener: (id: string) => void): Promise<Cancel> {
     return this.#notices.listen(this.#keys.voteChannel, listener);
   }

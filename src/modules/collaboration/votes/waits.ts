@@ -2,7 +2,7 @@
 import type { VoteWaits } from '../../../core/ports/modules.js';
 import { findVote } from './client.js';
 import { VoteNotFound } from './errors.js';
-import type { VoteStore } from './store.js';
+import type { VoteStore } from './redis-store.js';
 
 export const voteWaits = (votes: VoteStore): VoteWaits => ({
   openedAt: async (id) => (await votes.find(id))?.openedAt,

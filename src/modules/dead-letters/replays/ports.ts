@@ -3,7 +3,7 @@
 import type { CoreInstance, ProcessPorts } from '../../../core/instance.js';
 import type { PendingWork, WorkKind } from '../../../core/pending-work.js';
 import type { CoreStores } from '../../../core/stores.js';
-import type { ReplayStore } from './store.js';
+import type { ReplayStore } from './redis-store.js';
 
 export interface ReplayStores extends CoreStores {
   readonly replays: ReplayStore;

@@ -1,21 +1,55 @@
-// The ReplayStore on Redis. The scripts are in this folder.
+// The store of background replays. One manager runs each replay; if it fails, another takes over.
 
 import type { Redis } from 'ioredis';
 import { readAll } from '../../../base/redis/commands.js';
 import { readHash } from '../../../base/redis/fields.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import { REPLAY, type ReplayKeys } from './keys.js';
-import { KEPT_MS, type ReplayCounts, type ReplayEnd, type ReplayStore, type StoredReplay } from './store.js';
+
+/** The progress of a replay, summed over all managers that ran it. */
+export interface ReplayCounts {
+  readonly selected: number;
+  readonly redriven: number;
+  readonly refused: number;
+  /** True if the canary has passed or there is none. */
+  readonly pastCanary?: boolean;
+}
+
+/** How a replay ended. */
+export interface ReplayEnd extends ReplayCounts {
+  readonly refusals: readonly { readonly letter: string; readonly code: string; readonly why: string }[];
+  readonly superseded?: number;
+  readonly stopped?: 'by_request' | 'canary' | 'error';
+  readonly why?: string;
+  readonly canary?: { readonly completed: number; readonly failed: number; readonly undecided: number };
+}
+
+export interface StoredReplay {
+  readonly id: string;
+  /** Plain data. */
+  readonly request: unknown;
+  readonly by: string;
+  /** ms since 1970, by the clock of the store. */
+  readonly beganAt: number;
+  readonly endedAt?: number;
+  /** The manager that runs it. */
+  readonly runner?: string;
+  readonly progress?: ReplayCounts | ReplayEnd;
+}
+
+/** How long a replay is kept after it ends. */
+export const KEPT_MS = 7 * 86_400_000;
 
 const script = (name: string) => loadScript('modules/dead-letters/replays', name);
 const scripts = { begin: script('begin'), take: script('take'), progress: script('progress'), stop: script('stop') };
 
-export class RedisReplayStore implements ReplayStore {
+/** Methods reject with STORE_UNAVAILABLE and can safely be repeated. */
+export class ReplayStore {
   readonly #redis: Redis;
   readonly #keys: ReplayKeys;
   readonly #now: (() => number) | undefined;
 
-  /** `now` (tests only) replaces the Redis clock in the scripts, in ms. */
+  /** @internal `now` (tests only) replaces the Redis clock in the scripts, in ms. */
   constructor(redis: Redis, keys: ReplayKeys, { now }: { readonly now?: () => number } = {}) {
     this.#redis = redis;
     this.#keys = keys;
@@ -26,10 +60,11 @@ export class RedisReplayStore implements ReplayStore {
     return runScript(this.#redis, scripts[name], [this.#keys.prefix, this.#now?.() ?? '', ...args]);
   }
 
-  async begin({ id, request, by }: Parameters<ReplayStore['begin']>[0]): Promise<void> {
+  async begin({ id, request, by }: Pick<StoredReplay, 'id' | 'request' | 'by'>): Promise<void> {
     await this.#run('begin', [id, JSON.stringify(request), by]);
   }
 
+  /** `runner` is absent if the lease has expired or was released. */
   async find(id: string): Promise<StoredReplay | undefined> {
     const { prefix, replay, replays } = this.#keys;
     const [pairs, dueAt, [seconds, micros]] = (await readAll(this.#redis, prefix, [
@@ -45,6 +80,7 @@ export class RedisReplayStore implements ReplayStore {
     return waiting;
   }
 
+  /** Leases an unclaimed replay to the manager `runner`, until `leaseMs` after its last recordProgress(). */
   async take(runner: string, leaseMs: number): Promise<StoredReplay | undefined> {
     const [id, fields = []] = (await this.#run('take', [runner, leaseMs])) as [string?, string[]?];
     if (id === undefined) return undefined;
@@ -52,18 +88,27 @@ export class RedisReplayStore implements ReplayStore {
     return toReplay(id, hash);
   }
 
+  /**
+   * Records progress and renews the lease. stop: a stop was requested. lost: the replay has ended, or another manager
+   * runs it.
+   */
   async recordProgress(
-    ...[id, runner, progress, leaseMs]: Parameters<ReplayStore['recordProgress']>
-  ): ReturnType<ReplayStore['recordProgress']> {
+    id: string,
+    runner: string,
+    progress: ReplayCounts,
+    leaseMs: number,
+  ): Promise<'continue' | 'stop' | 'lost'> {
     const args = [id, runner, JSON.stringify(progress), leaseMs, ''];
     return (await this.#run('progress', args)) as 'continue' | 'stop' | 'lost';
   }
 
+  /** Records the result, unless another manager runs the replay. The result is kept for 7 days. */
   async end(id: string, runner: string, end: ReplayEnd): Promise<void> {
     await this.#run('progress', [id, runner, JSON.stringify(end), '', KEPT_MS]);
   }
 
-  async stop(id: string): ReturnType<ReplayStore['stop']> {
+  /** over: the replay has already ended. */
+  async stop(id: string): Promise<'stopping' | 'over' | 'unknown'> {
     return (await this.#run('stop', [id])) as 'stopping' | 'over' | 'unknown';
   }
 }

@@ -7,7 +7,7 @@ import { whenPending } from '../../../core/pending-work.js';
 import { DeadLetters, type ReplayOptions } from '../dead-letters.js';
 import type { ReplayProgress } from '../replay.js';
 import type { ReplayHost } from './ports.js';
-import type { ReplayCounts, ReplayEnd, StoredReplay } from './store.js';
+import type { ReplayCounts, ReplayEnd, StoredReplay } from './redis-store.js';
 
 /** How long a manager keeps a replay without reporting progress. */
 const LEASE_MS = 15_000;

@@ -1,6 +1,6 @@
 // Converts a stored replay to its public form.
 import type { BackgroundReplay } from './contract.js';
-import type { ReplayEnd, StoredReplay } from './store.js';
+import type { ReplayEnd, StoredReplay } from './redis-store.js';
 
 export function replayView({ id, by, beganAt, endedAt, runner, progress }: StoredReplay): BackgroundReplay {
   const {

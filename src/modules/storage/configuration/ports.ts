@@ -5,13 +5,13 @@ import type { CoreKeys } from '../../../core/catalog.js';
 import type { CoreInstance, ProcessPorts } from '../../../core/instance.js';
 import type { CoreStores } from '../../../core/stores.js';
 import type { riskKeys } from '../../automation/autonomy/risk/keys.js';
-import type { RiskStore } from '../../automation/autonomy/risk/store.js';
+import type { RiskStore } from '../../automation/autonomy/risk/redis-store.js';
 import type { routingKeys } from '../../automation/autonomy/routing/keys.js';
-import type { RoutingStore } from '../../automation/autonomy/routing/store.js';
+import type { RoutingStore } from '../../automation/autonomy/routing/redis-store.js';
 import type { notificationKeys } from '../../automation/notifications/keys.js';
-import type { NotificationStore } from '../../automation/notifications/store.js';
+import type { NotificationStore } from '../../automation/notifications/redis-store.js';
 import type { triggerKeys } from '../../automation/triggers/keys.js';
-import type { TriggerStore } from '../../automation/triggers/store.js';
+import type { TriggerStore } from '../../automation/triggers/redis-store.js';
 import type { configurationKeys } from './keys.js';
 import type { ConfigurationStore } from './store.js';
 

@@ -3,8 +3,8 @@
 
 import type { Cap } from '../../../core/policies/backlog/caps.js';
 import type { ClosedGates } from '../../../core/policies/breakers/gate-store.js';
+import type { BreakerAnswer } from '../../../core/policies/breakers/redis-store.js';
 import { isFleetWide } from '../../../core/policies/breakers/rules.js';
-import type { BreakerAnswer } from '../../../core/policies/breakers/store.js';
 import type { StoredRelease } from '../../../core/policies/releases/store.js';
 import type { PartitionStores } from './ports.js';
 import { PartitionRouter, type Report } from './router.js';

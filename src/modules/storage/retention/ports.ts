@@ -3,10 +3,10 @@
 import type { CoreInstance, ProcessPorts } from '../../../core/instance.js';
 import type { CoreStores } from '../../../core/stores.js';
 import type { GraphStore } from '../../../integrations/langgraph/graphs/store.js';
-import type { SyncStore } from '../../collaboration/coordination/store.js';
-import type { SessionStore } from '../../collaboration/sessions/store.js';
-import type { ThreadStore } from '../../collaboration/threads/store.js';
-import type { VoteStore } from '../../collaboration/votes/store.js';
+import type { SyncStore } from '../../collaboration/coordination/redis-store.js';
+import type { SessionStore } from '../../collaboration/sessions/redis-store.js';
+import type { ThreadStore } from '../../collaboration/threads/redis-store.js';
+import type { VoteStore } from '../../collaboration/votes/redis-store.js';
 import type { Archive } from '../archive/store.js';
 
 export interface RetentionStores extends CoreStores {

@@ -2,7 +2,7 @@
 
 import type { CoreInstance, ProcessPorts } from '../../../core/instance.js';
 import type { CoreStores } from '../../../core/stores.js';
-import type { GuestStore } from './store.js';
+import type { GuestStore } from './redis-store.js';
 
 export interface ExposureStores extends CoreStores {
   readonly guests: GuestStore;

@@ -9,20 +9,20 @@ import type { ConversationStore } from '../../../integrations/chat/conversations
 import type { GraphStore } from '../../../integrations/langgraph/graphs/store.js';
 import type { autonomyKeys } from '../../automation/autonomy/keys.js';
 import type { riskKeys } from '../../automation/autonomy/risk/keys.js';
-import type { NotificationStore } from '../../automation/notifications/store.js';
+import type { NotificationStore } from '../../automation/notifications/redis-store.js';
 import type { triggerKeys } from '../../automation/triggers/keys.js';
-import type { TriggerStore } from '../../automation/triggers/store.js';
+import type { TriggerStore } from '../../automation/triggers/redis-store.js';
 import type { sessionKeys } from '../../collaboration/sessions/keys.js';
-import type { SessionStore } from '../../collaboration/sessions/store.js';
+import type { SessionStore } from '../../collaboration/sessions/redis-store.js';
 import type { threadKeys } from '../../collaboration/threads/keys.js';
-import type { ThreadStore } from '../../collaboration/threads/store.js';
+import type { ThreadStore } from '../../collaboration/threads/redis-store.js';
 import type { voteKeys } from '../../collaboration/votes/keys.js';
-import type { VoteStore } from '../../collaboration/votes/store.js';
+import type { VoteStore } from '../../collaboration/votes/redis-store.js';
 import type { archiveKeys } from '../../storage/archive/keys.js';
 import type { Archive } from '../../storage/archive/store.js';
 import type { OverviewStore } from '../../views/overview/store.js';
 import type { throughputKeys } from '../../views/throughput/keys.js';
-import type { ThroughputStore } from '../../views/throughput/store.js';
+import type { ThroughputStore } from '../../views/throughput/redis-store.js';
 import type { erasureKeys } from './data/keys.js';
 import type { TenantData } from './data/store.js';
 

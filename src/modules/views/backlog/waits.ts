@@ -2,8 +2,8 @@
 
 import { type BacklogGroup, isReady } from '../../../core/policies/backlog/groups.js';
 import type { CountedBacklog } from '../../../core/policies/backlog/store.js';
+import type { BreakerChange } from '../../../core/policies/breakers/redis-store.js';
 import { fleetWideBreakers } from '../../../core/policies/breakers/rules.js';
-import type { BreakerChange } from '../../../core/policies/breakers/store.js';
 import { countLimited } from '../../../core/policies/limits/backlog.js';
 import type { LimitBacklog } from '../../../core/policies/limits/store.js';
 import { type Ranked, standingOf } from '../../../core/policies/releases/rules.js';

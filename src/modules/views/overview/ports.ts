@@ -3,10 +3,10 @@
 import type { CoreInstance, ProcessPorts } from '../../../core/instance.js';
 import type { CoreStores, Reading } from '../../../core/stores.js';
 import type { StoredRule } from '../../automation/notifications/contract.js';
-import type { TriggerStore } from '../../automation/triggers/store.js';
-import type { SessionStore } from '../../collaboration/sessions/store.js';
-import type { VoteStore } from '../../collaboration/votes/store.js';
-import type { ThroughputStore } from '../throughput/store.js';
+import type { TriggerStore } from '../../automation/triggers/redis-store.js';
+import type { SessionStore } from '../../collaboration/sessions/redis-store.js';
+import type { VoteStore } from '../../collaboration/votes/redis-store.js';
+import type { ThroughputStore } from '../throughput/redis-store.js';
 import type { OverviewStore } from './store.js';
 
 type CoreArchive = NonNullable<CoreStores['archives']>[number];

@@ -4,8 +4,9 @@ import type { FailureEmitter } from '../../../base/async/service.js';
 import type { Clock, Names } from '../../../base/time/clock.js';
 import { type CountedEvent, EventCounter } from '../../../core/messaging/events/counter.js';
 import { type EventData, parseEvent } from '../../../core/messaging/events/parse-event.js';
+import type { ThroughputStore } from './redis-store.js';
 import { addCounts, bucketOf, nothing } from './rules.js';
-import { ALL, type Counts, KEPT_MS, MINUTE_MS, type ThroughputStore } from './store.js';
+import { ALL, type Counts, KEPT_MS, MINUTE_MS } from './store.js';
 
 /** Beyond this many capabilities, events count only toward the total. */
 const MAX_CAPABILITIES = 200;

@@ -1,4 +1,4 @@
-// The ThroughputStore on Redis: one hash for each minute, and for each period of a chart.
+// The store of throughput: one hash for each minute, and for each period of a chart.
 
 import type { Redis } from 'ioredis';
 import { type Command, writeAll } from '../../../base/redis/commands.js';
@@ -9,19 +9,22 @@ import type { ChartRange } from './charts/contract.js';
 import { addMeasures, expiryOf, type Measures, type Period } from './charts/measures.js';
 import type { ThroughputKeys } from './keys.js';
 import { addCounts, fromText, toText } from './rules.js';
-import { type CountedMinute, type CountedPeriod, type Counts, KEPT_MS, type ThroughputStore } from './store.js';
+import { type CountedMinute, type CountedPeriod, type Counts, KEPT_MS } from './store.js';
 
-export class RedisThroughputStore implements ThroughputStore {
+/** Methods reject with STORE_UNAVAILABLE, and are safe to retry. */
+export class ThroughputStore {
   readonly #redis: Redis;
   readonly #keys: ThroughputKeys;
   readonly #clock: Pick<Clock, 'now'>;
 
+  /** @internal */
   constructor(redis: Redis, keys: ThroughputKeys, clock: Pick<Clock, 'now'> = systemClock) {
     this.#clock = clock;
     this.#redis = redis;
     this.#keys = keys;
   }
 
+  /** Overwrites the counts of the same minute, counter and capability. */
   async put({ minute, counter, counts }: CountedMinute): Promise<void> {
     if (counts.size === 0) return;
     const key = this.#keys.throughput(String(minute));
@@ -31,6 +34,7 @@ export class RedisThroughputStore implements ThroughputStore {
     await writeAll(this.#redis, this.#keys.prefix, [...fields, ['PEXPIRE', key, KEPT_MS]]);
   }
 
+  /** The sums of all counters, by capability, for each minute from `first` to `last`. */
   async read(first: number, last: number): Promise<readonly ReadonlyMap<string, Counts>[]> {
     const answers = await this.#hashes(first, last, (minute) => this.#keys.throughput(minute));
     return answers.map((stored) => {
@@ -41,6 +45,7 @@ export class RedisThroughputStore implements ThroughputStore {
     });
   }
 
+  /** Atomically overwrites the given series of the same period and counter. A period expires when it leaves its range. */
   async putPeriod({ range, period, counter, series }: CountedPeriod): Promise<void> {
     if (series.size === 0) return;
     const key = this.#keys.chartPeriod(range, String(period));
@@ -53,6 +58,7 @@ export class RedisThroughputStore implements ThroughputStore {
     ]);
   }
 
+  /** The sums of all counters for each period from `first` to `last`. */
   async readPeriods(range: ChartRange, first: number, last: number): Promise<readonly Period[]> {
     const answers = await this.#hashes(first, last, (period) => this.#keys.chartPeriod(range, period));
     return answers.map((stored) => {

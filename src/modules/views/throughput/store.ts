@@ -1,4 +1,4 @@
-// The store interface for per-minute throughput statistics, and for the periods of charts.
+// The records of per-minute throughput statistics, and of the periods of charts.
 import type { ChartRange } from './charts/contract.js';
 import type { Period } from './charts/measures.js';
 
@@ -37,16 +37,4 @@ export interface CountedPeriod {
   /** As in CountedMinute. */
   readonly counter: string;
   readonly series: Period;
-}
-
-/** Methods reject with STORE_UNAVAILABLE, and are safe to retry. */
-export interface ThroughputStore {
-  /** Overwrites the counts of the same minute, counter and capability. */
-  put(counted: CountedMinute): Promise<void>;
-  /** The sums of all counters, by capability, for each minute from `first` to `last`. */
-  read(first: number, last: number): Promise<readonly ReadonlyMap<string, Counts>[]>;
-  /** Atomically overwrites the given series of the same period and counter. A period expires when it leaves its range. */
-  putPeriod(counted: CountedPeriod): Promise<void>;
-  /** The sums of all counters for each period from `first` to `last`. */
-  readPeriods(range: ChartRange, first: number, last: number): Promise<readonly Period[]>;
 }

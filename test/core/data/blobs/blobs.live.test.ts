@@ -8,7 +8,7 @@ import { keysFor } from '../../../../src/app/catalog.js';
 import { redisStores } from '../../../../src/app/stores.js';
 import { Blobs } from '../../../../src/core/data/blobs/blobs.js';
 import type { BlobRef } from '../../../../src/core/data/blobs/contract.js';
-import { RedisBlobIndex } from '../../../../src/core/data/blobs/redis-store.js';
+import { BlobIndex } from '../../../../src/core/data/blobs/redis-store.js';
 import { CHECK_INTERVAL_MS } from '../../../../src/core/data/blobs/store.js';
 import { LOST_TREE_MS, sweepBlobs } from '../../../../src/core/data/blobs/sweeper.js';
 import { keyOf } from '../../../../src/core/queue/dead-letters/store.js';
@@ -86,7 +86,7 @@ describe('the store of an installation', () => {
       fleet.redis.call('ACL', 'SETUSER', user.name, ...aclRules({ ...user, rules }, 'password'));
     await grant(user.rules);
     const redis = fleet.redis.duplicate({ username: user.name, password: 'password' });
-    const stores = { blobIndex: new RedisBlobIndex(redis, keysFor(fleet.prefix)) };
+    const stores = { blobIndex: new BlobIndex(redis, keysFor(fleet.prefix)) };
     const { config } = fleet.client.instance;
     try {
       const choosing = new Blobs(stores, { ...config, MUSTER_BLOBS: urlOf('other') });
@@ -142,7 +142,7 @@ describe('deletion', () => {
   async function hours(count: number, store = 'shared'): Promise<void> {
     const { ports, emitter } = fleet.client.instance;
     const now = () => Date.now() + aheadMs;
-    const blobIndex = new RedisBlobIndex(fleet.redis, keysFor(fleet.keyPrefix), now);
+    const blobIndex = new BlobIndex(fleet.redis, keysFor(fleet.keyPrefix), now);
     for (let hour = 0; hour < count; hour++) {
       aheadMs += CHECK_INTERVAL_MS + 1000;
       const clock = { ...ports.clock, now };
@@ -239,7 +239,7 @@ describe('deletion', () => {
     try {
       const { config, ports, emitter } = fleet.client.instance;
       const keys = keysFor(fleet.keyPrefix);
-      const blobIndex = new RedisBlobIndex(redis, keys, () => Date.now() + aheadMs);
+      const blobIndex = new BlobIndex(redis, keys, () => Date.now() + aheadMs);
       const own = { ...ports, ...redisStores({ redis, subscriber: redis, keys }), blobIndex };
       const blobs = new Blobs(own, { ...config, MUSTER_BLOBS: urlOf('shared') });
       const ref = await blobs.put('root.step', 'a');

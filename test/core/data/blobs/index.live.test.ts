@@ -1,8 +1,8 @@
 // The BlobIndex on Redis and in memory, against a model of when blobs may be deleted.
 
 import fc from 'fast-check';
-import { RedisBlobIndex } from '../../../../src/core/data/blobs/redis-store.js';
-import { type BlobIndex, CHECK_INTERVAL_MS, DELETE_BATCH } from '../../../../src/core/data/blobs/store.js';
+import { BlobIndex } from '../../../../src/core/data/blobs/redis-store.js';
+import { CHECK_INTERVAL_MS, DELETE_BATCH } from '../../../../src/core/data/blobs/store.js';
 import { embeddedRedis } from '../../../support/embedded.js';
 import { type LiveTasks, liveTasks } from '../../../support/live-tasks.js';
 
@@ -19,12 +19,12 @@ const command = fc.oneof(
 );
 
 describe.each<[string, () => Promise<BlobIndex>]>([
-  ['in memory', async () => new RedisBlobIndex(embeddedRedis(), live.keys, () => live.clock.now())],
+  ['in memory', async () => new BlobIndex(embeddedRedis(), live.keys, () => live.clock.now())],
   [
     'on Redis',
     async () => {
       for (const key of await live.storedKeys()) await live.redis.del(key);
-      return new RedisBlobIndex(live.redis, live.keys, () => live.clock.now());
+      return new BlobIndex(live.redis, live.keys, () => live.clock.now());
     },
   ],
 ])('%s', (_, open) => {

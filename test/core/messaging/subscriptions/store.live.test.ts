@@ -1,8 +1,7 @@
 // The SubscriptionStore on Redis agrees with the one in memory.
 
 import fc from 'fast-check';
-import { RedisSubscriptionStore } from '../../../../src/core/messaging/subscriptions/redis-store.js';
-import type { SubscriptionStore } from '../../../../src/core/messaging/subscriptions/store.js';
+import { SubscriptionStore } from '../../../../src/core/messaging/subscriptions/redis-store.js';
 import { newStores } from '../../../support/embedded.js';
 import { liveTasks } from '../../../support/live-tasks.js';
 
@@ -33,7 +32,7 @@ const call = fc.oneof(
 
 it('gives the same results for random calls', async () => {
   const { keys, connect, close } = await liveTasks();
-  const stores = [new RedisSubscriptionStore(await connect('subscriptions'), keys), newStores().subscriptions];
+  const stores = [new SubscriptionStore(await connect('subscriptions'), keys), newStores().subscriptions];
   try {
     for (const one of await fc.sample(call, { numRuns: 300 })) {
       const [redis, memory] = await Promise.all(stores.map(async (store) => [await one(store), await store.list()]));

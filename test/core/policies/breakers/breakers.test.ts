@@ -8,7 +8,7 @@ import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { createEmitter } from '../../../../src/core/emitter.js';
 import { Breakers } from '../../../../src/core/policies/breakers/breakers.js';
 import { KnownBreakers } from '../../../../src/core/policies/breakers/known.js';
-import type { BreakerStore } from '../../../../src/core/policies/breakers/store.js';
+import type { BreakerStore } from '../../../../src/core/policies/breakers/redis-store.js';
 import { loseNotices, storesOf, takeStoreDown } from '../../../support/embedded.js';
 
 const RULES: BreakerRules = { windowMs: 30_000, volume: 20, percent: 50, openMs: 5000, maxOpenMs: 120_000 };

@@ -4,8 +4,7 @@ import fc from 'fast-check';
 import type { Redis } from 'ioredis';
 import { keysFor } from '../../../../src/app/catalog.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
-import { RedisBreakerStore } from '../../../../src/core/policies/breakers/redis-store.js';
-import type { BreakerStore } from '../../../../src/core/policies/breakers/store.js';
+import { BreakerStore } from '../../../../src/core/policies/breakers/redis-store.js';
 import { embeddedRedis } from '../../../support/embedded.js';
 import { describeOnRedis, openStoreRedis } from '../../../support/store-server.js';
 import { testKeys } from '../../../support/test-keys.js';
@@ -20,7 +19,7 @@ async function liveWorld() {
     opened.push(redis);
     return redis;
   };
-  const another = async () => new RedisBreakerStore(await open(), await open(), keys, { now: () => clock.now() });
+  const another = async () => new BreakerStore(await open(), await open(), keys, { now: () => clock.now() });
   const redis = await open();
   return {
     redis,
@@ -50,7 +49,7 @@ describeOnRedis('the breaker store on Redis', () => {
   afterEach(() => world.close());
 
   it('uses the Redis clock by default', async () => {
-    const store = new RedisBreakerStore(world.redis, world.redis, world.keys);
+    const store = new BreakerStore(world.redis, world.redis, world.keys);
     const [answer] = await store.report([aReport({ failed: 20 })]);
     expect(Math.abs(answer!.now - Date.now())).toBeLessThan(60_000);
     expect(answer!.state!.tryAt).toBe(answer!.now + 5000);
@@ -171,9 +170,9 @@ describeOnRedis('the breaker store on Redis', () => {
       fc.property(fc.array(command, { minLength: 5, maxLength: 40 }), async (steps) => {
         const keys = keysFor(`${world.keys.prefix}-both-${turn++}`);
         const clocks = [new ManualClock(), new ManualClock()] as const;
-        const live = new RedisBreakerStore(world.redis, world.redis, keys, { now: () => clocks[0].now() });
+        const live = new BreakerStore(world.redis, world.redis, keys, { now: () => clocks[0].now() });
         const embedded = embeddedRedis();
-        const memory = new RedisBreakerStore(embedded, embedded, keys, { now: () => clocks[1].now() });
+        const memory = new BreakerStore(embedded, embedded, keys, { now: () => clocks[1].now() });
         for (const step of steps) {
           expect([step, await obey(live, clocks[0], step)]).toEqual([step, await obey(memory, clocks[1], step)]);
           const list = await live.list();

@@ -3,6 +3,7 @@
 
 import fc from 'fast-check';
 import type { BreakerRules } from '../../../../src/base/process/config.js';
+import type { BreakerState } from '../../../../src/core/policies/breakers/redis-store.js';
 import {
   admission,
   agentBreaker,
@@ -16,7 +17,6 @@ import {
   probing,
   triedIn,
 } from '../../../../src/core/policies/breakers/rules.js';
-import type { BreakerState } from '../../../../src/core/policies/breakers/store.js';
 import { newStores } from '../../../support/embedded.js';
 import { luaFunction } from '../../../support/lua-function.js';
 

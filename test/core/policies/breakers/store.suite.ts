@@ -1,6 +1,6 @@
 // Contract tests for every BreakerStore, in memory and on Redis.
 import type { BreakerRules } from '../../../../src/base/process/config.js';
-import type { BreakerChange, BreakerReport, BreakerStore } from '../../../../src/core/policies/breakers/store.js';
+import type { BreakerChange, BreakerReport, BreakerStore } from '../../../../src/core/policies/breakers/redis-store.js';
 import { eventually } from '../../../support/eventually.js';
 
 export interface BreakerStoreWorld {

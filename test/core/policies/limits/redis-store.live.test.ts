@@ -1,5 +1,5 @@
 // Runs the LimitStore contract tests on Redis.
-import { RedisLimitStore } from '../../../../src/core/policies/limits/redis-store.js';
+import { LimitStore } from '../../../../src/core/policies/limits/redis-store.js';
 import { liveTasks } from '../../../support/live-tasks.js';
 import { caseCount } from '../../../support/seeds.js';
 import { testLimitBacklog } from './backlog.suite.js';
@@ -14,8 +14,7 @@ async function make(): Promise<LimitStoreWorld> {
     another: live.another,
     limits: live.limits,
     locks: live.locks,
-    anotherLimits: async () =>
-      new RedisLimitStore(await live.connect('limits'), live.keys, { now: () => live.clock.now() }),
+    anotherLimits: async () => new LimitStore(await live.connect('limits'), live.keys, { now: () => live.clock.now() }),
     now: () => live.clock.now(),
     pass: (ms) => live.clock.advance(ms),
     register: live.register,

@@ -1,7 +1,7 @@
 // Contract tests for every LimitStore, in memory and on Redis, together with its task store.
 
-import type { LimitStore } from '../../../../src/core/policies/limits/store.js';
-import type { LockStore } from '../../../../src/core/policies/locks/store.js';
+import type { LimitStore } from '../../../../src/core/policies/limits/redis-store.js';
+import type { LockStore } from '../../../../src/core/policies/locks/redis-store.js';
 import type { Verdict } from '../../../../src/core/queue/attempt/store.js';
 import type { NewTask } from '../../../../src/core/queue/submit/store.js';
 import {

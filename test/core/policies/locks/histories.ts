@@ -2,7 +2,8 @@
 // never decrease.
 import assert from 'node:assert';
 import fc from 'fast-check';
-import type { Held, LockReply, LockRequest, LockStore } from '../../../../src/core/policies/locks/store.js';
+import type { LockStore } from '../../../../src/core/policies/locks/redis-store.js';
+import type { Held, LockReply, LockRequest } from '../../../../src/core/policies/locks/store.js';
 import { LEASE, type LockStoreWorld } from './world.js';
 
 const INSTANCES = ['ann-aaaaaa', 'bob-bbbbbb', 'client-cccccc'];

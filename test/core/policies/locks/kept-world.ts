@@ -1,9 +1,8 @@
 // A task store and a lock store that share data, for testing locks that are held across attempts.
 
-import type { LimitStore } from '../../../../src/core/policies/limits/store.js';
+import type { LimitStore } from '../../../../src/core/policies/limits/redis-store.js';
 import { RECOVERY } from '../../../../src/core/policies/locks/keys.js';
-import { RedisLockStore } from '../../../../src/core/policies/locks/redis-store.js';
-import type { LockStore } from '../../../../src/core/policies/locks/store.js';
+import { LockStore } from '../../../../src/core/policies/locks/redis-store.js';
 import type { LiveTasks } from '../../../support/live-tasks.js';
 import type { TaskStoreWorld } from '../../../support/task-stage.js';
 
@@ -19,7 +18,7 @@ export async function keptWorld(tasks: LiveTasks): Promise<KeptWorld> {
   return {
     store,
     limits,
-    locks: new RedisLockStore(redis, await connect('locks'), keys, { now: () => clock.now() }),
+    locks: new LockStore(redis, await connect('locks'), keys, { now: () => clock.now() }),
     another,
     now: () => clock.now(),
     pass: (ms) => clock.advance(ms),

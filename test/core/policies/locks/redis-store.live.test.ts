@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import type { Redis } from 'ioredis';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { RECOVERY, TICKET } from '../../../../src/core/policies/locks/keys.js';
-import { RedisLockStore } from '../../../../src/core/policies/locks/redis-store.js';
+import { LockStore } from '../../../../src/core/policies/locks/redis-store.js';
 import { embeddedRedis } from '../../../support/embedded.js';
 import { testSeeds } from '../../../support/seeds.js';
 import { isRealRedis, openStoreRedis } from '../../../support/store-server.js';
@@ -44,7 +44,7 @@ async function worldOn(redis: Redis, subscriber: Redis): Promise<LockStoreWorld>
   const clock = new ManualClock();
   const all = () => redis.keys(`${keys.prefix}*`);
   return {
-    store: new RedisLockStore(redis, subscriber, keys, { now: () => clock.now() }),
+    store: new LockStore(redis, subscriber, keys, { now: () => clock.now() }),
     pass: (ms) => clock.advance(ms),
     async join(instance) {
       await redis.hset(keys.owners, instance, instance.split('-')[0]!);
@@ -93,7 +93,7 @@ it.each(testSeeds(3))('never has two exclusive holders or a decreasing token (se
 
 it('uses the Redis clock by default', async () => {
   const keys = testKeys();
-  const store = new RedisLockStore(redis, subscriber, keys);
+  const store = new LockStore(redis, subscriber, keys);
   const question = {
     ticket: 't',
     lock: 'env:a',
@@ -111,7 +111,7 @@ it('uses the Redis clock by default', async () => {
 it("keeps a lock held by an earlier version's process after a Redis restart", async () => {
   const keys = testKeys();
   const clock = new ManualClock();
-  const store = new RedisLockStore(redis, subscriber, keys, { now: () => clock.now() });
+  const store = new LockStore(redis, subscriber, keys, { now: () => clock.now() });
   const question = { lock: 'env:a', mode: 'exclusive', leaseMs: LEASE, priority: 2, within: [], waits: false } as const;
   const ask = (instance: string) => store.acquire({ ...question, instance, ticket: instance });
   expect(await ask('old-aaaaaa')).toMatchObject({ outcome: 'held' });

@@ -1,13 +1,8 @@
 // Harness for the LockStore suites: a store with a manual clock, processes that request locks, and their notifications.
 import type { PriorityClass } from '../../../../src/base/priority.js';
 import type { LockMode } from '../../../../src/core/policies/locks/contract.js';
-import type {
-  LockNotice,
-  LockReply,
-  LockRequest,
-  LockStore,
-  TicketState,
-} from '../../../../src/core/policies/locks/store.js';
+import type { LockStore } from '../../../../src/core/policies/locks/redis-store.js';
+import type { LockNotice, LockReply, LockRequest, TicketState } from '../../../../src/core/policies/locks/store.js';
 
 export const LEASE = 15_000;
 

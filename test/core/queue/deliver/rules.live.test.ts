@@ -2,7 +2,7 @@
 
 import { MemoryWorld, portsOf } from '../../../../src/app/memory-stores.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
-import { RedisBreakerStore } from '../../../../src/core/policies/breakers/redis-store.js';
+import { BreakerStore } from '../../../../src/core/policies/breakers/redis-store.js';
 import type { NewTask } from '../../../../src/core/queue/submit/store.js';
 import type { Grant } from '../../../../src/core/queue/task/store-types.js';
 import { RedisAgentStore } from '../../../../src/core/registry/redis-store.js';
@@ -24,7 +24,7 @@ const STORES = {
   async Redis() {
     const { store: tasks, redis, keys, clock, connect, close } = await liveTasks();
     const args = [redis, await connect('changes'), keys, { now: () => clock.now() }] as const;
-    return { tasks, agents: new RedisAgentStore(...args), breakers: new RedisBreakerStore(...args), clock, close };
+    return { tasks, agents: new RedisAgentStore(...args), breakers: new BreakerStore(...args), clock, close };
   },
 };
 type Stores = Awaited<ReturnType<typeof STORES.memory>>;

@@ -1,5 +1,5 @@
 // Runs the MismatchStore contract tests on Redis.
-import { RedisMismatchStore } from '../../../../src/core/workflows/mismatches/redis-store.js';
+import { MismatchStore } from '../../../../src/core/workflows/mismatches/redis-store.js';
 import { liveTasks } from '../../../support/live-tasks.js';
 import { testMismatchStore } from './store.suite.js';
 
@@ -11,7 +11,7 @@ testMismatchStore(async () => {
     return type === 'zset' ? redis.zcard(key) : type === 'hash' ? redis.hlen(key) : 1;
   };
   return {
-    store: new RedisMismatchStore(redis, keys, { now: () => clock.now() }),
+    store: new MismatchStore(redis, keys, { now: () => clock.now() }),
     now: () => clock.now(),
     pass: (ms) => clock.advance(ms),
     async stored() {

@@ -1,11 +1,7 @@
 // Contract tests for every MismatchStore, in memory and on Redis.
-import {
-  KEPT_MS,
-  MAX_TYPES,
-  MAX_WORKFLOWS,
-  MISSING_KEPT_MS,
-  type MismatchStore,
-} from '../../../../src/core/workflows/mismatches/store.js';
+
+import type { MismatchStore } from '../../../../src/core/workflows/mismatches/redis-store.js';
+import { KEPT_MS, MAX_TYPES, MAX_WORKFLOWS, MISSING_KEPT_MS } from '../../../../src/core/workflows/mismatches/store.js';
 import { inTurns } from '../../../support/in-turns.js';
 
 export interface MismatchWorld {

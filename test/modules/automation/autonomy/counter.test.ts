@@ -4,7 +4,8 @@ import { systemNames } from '../../../../src/base/time/clock.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { AutonomyCounter } from '../../../../src/modules/automation/autonomy/counter.js';
 import { readAutonomy } from '../../../../src/modules/automation/autonomy/read.js';
-import { type AutonomyStore, DAY_MS } from '../../../../src/modules/automation/autonomy/store.js';
+import type { AutonomyStore } from '../../../../src/modules/automation/autonomy/redis-store.js';
+import { DAY_MS } from '../../../../src/modules/automation/autonomy/store.js';
 import { newStores } from '../../../support/embedded.js';
 
 const clock = new ManualClock();

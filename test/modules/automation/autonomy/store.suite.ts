@@ -1,5 +1,7 @@
 // Contract tests for every AutonomyStore, in memory and on Redis.
-import type { AutonomyStore, Counts, Series } from '../../../../src/modules/automation/autonomy/store.js';
+
+import type { AutonomyStore } from '../../../../src/modules/automation/autonomy/redis-store.js';
+import type { Counts, Series } from '../../../../src/modules/automation/autonomy/store.js';
 
 export interface AutonomyWorld {
   readonly store: AutonomyStore;

@@ -1,9 +1,9 @@
 // Runs the NotificationStore contract tests on Redis.
-import { RedisNotificationStore } from '../../../../src/modules/automation/notifications/redis-store.js';
+import { NotificationStore } from '../../../../src/modules/automation/notifications/redis-store.js';
 import { liveTasks } from '../../../support/live-tasks.js';
 import { testNotificationStore } from './store.suite.js';
 
 testNotificationStore(async () => {
   const { keys, connect, close } = await liveTasks();
-  return { store: new RedisNotificationStore(await connect('notifications'), keys), close };
+  return { store: new NotificationStore(await connect('notifications'), keys), close };
 });

@@ -1,5 +1,7 @@
 // The contract of a NotificationStore.
-import { ANNOUNCED, type NotificationStore } from '../../../../src/modules/automation/notifications/store.js';
+
+import type { NotificationStore } from '../../../../src/modules/automation/notifications/redis-store.js';
+import { ANNOUNCED } from '../../../../src/modules/automation/notifications/store.js';
 import { storedRule } from './support.js';
 
 type Opened = { readonly store: NotificationStore; close(): Promise<void> };

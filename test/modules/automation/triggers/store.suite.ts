@@ -3,8 +3,9 @@
 import { settings } from '../../../../src/base/process/config.js';
 import { checkTrigger } from '../../../../src/modules/automation/triggers/check.js';
 import type { FailureTrigger, TriggerDelivery } from '../../../../src/modules/automation/triggers/contract.js';
+import type { TriggerStore } from '../../../../src/modules/automation/triggers/redis-store.js';
 import type { WatchedTrigger } from '../../../../src/modules/automation/triggers/rules.js';
-import { LOG_LENGTHS, REMOVAL, type TriggerStore } from '../../../../src/modules/automation/triggers/store.js';
+import { LOG_LENGTHS, REMOVAL } from '../../../../src/modules/automation/triggers/store.js';
 import { eventually } from '../../../support/eventually.js';
 
 export interface TriggerWorld {

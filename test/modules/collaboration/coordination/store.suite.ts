@@ -7,7 +7,7 @@ import type {
   RoundRef,
   RoundState,
   SyncStore,
-} from '../../../../src/modules/collaboration/coordination/store.js';
+} from '../../../../src/modules/collaboration/coordination/redis-store.js';
 
 export const RETENTION_MS = 3_600_000;
 const PARTIES = ['ann', 'ben', 'cy'];

@@ -1,6 +1,6 @@
 // Runs the SessionStore contract tests on Redis, and checks that every key expires.
 import { pendingActions } from '../../../../src/modules/collaboration/sessions/pending.js';
-import { RedisSessionStore } from '../../../../src/modules/collaboration/sessions/redis-store.js';
+import { SessionStore } from '../../../../src/modules/collaboration/sessions/redis-store.js';
 import { liveTasks } from '../../../support/live-tasks.js';
 import { aFinding, RETENTION_MS, testSessionStore } from './store.suite.js';
 
@@ -11,8 +11,8 @@ async function world() {
     redis: live.redis,
     keys: live.keys,
     close: live.close,
-    store: new RedisSessionStore(live.redis, live.keys, options),
-    another: async () => new RedisSessionStore(await live.connect('sessions'), live.keys, options),
+    store: new SessionStore(live.redis, live.keys, options),
+    another: async () => new SessionStore(await live.connect('sessions'), live.keys, options),
     pass: (ms: number) => live.clock.advance(ms),
     register: async (agent: string, instance: string, ms: number) => {
       await live.redis.hset(live.keys.agents, agent, JSON.stringify({ agent_id: agent, instance }));

@@ -5,7 +5,7 @@ import type {
   PostedFinding,
   ProposedAction,
   SessionStore,
-} from '../../../../src/modules/collaboration/sessions/store.js';
+} from '../../../../src/modules/collaboration/sessions/redis-store.js';
 
 export interface SessionStoreWorld {
   readonly store: SessionStore;

@@ -1,11 +1,12 @@
 // Contract tests for every ThreadStore, in memory and on Redis.
-import { IDLE_MS } from '../../../../src/modules/collaboration/threads/rules.js';
+
 import type {
   MessageContent,
   NewThread,
   ThreadStore,
   UnreadCursor,
-} from '../../../../src/modules/collaboration/threads/store.js';
+} from '../../../../src/modules/collaboration/threads/redis-store.js';
+import { IDLE_MS } from '../../../../src/modules/collaboration/threads/rules.js';
 import { eventually } from '../../../support/eventually.js';
 
 export interface ThreadStoreWorld {

@@ -2,8 +2,8 @@
 
 import fc from 'fast-check';
 import { type BallotSpec, CHOICES } from '../../../../src/core/ports/votes/contract.js';
+import type { NewVote, VoteStore } from '../../../../src/modules/collaboration/votes/redis-store.js';
 import type { Terms } from '../../../../src/modules/collaboration/votes/rules.js';
-import type { NewVote, VoteStore } from '../../../../src/modules/collaboration/votes/store.js';
 import { eventually } from '../../../support/eventually.js';
 import { expectedDecision } from './reference.js';
 

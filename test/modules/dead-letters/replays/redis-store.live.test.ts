@@ -1,18 +1,17 @@
 // Runs the ReplayStore contract tests on Redis.
-import { RedisReplayStore } from '../../../../src/modules/dead-letters/replays/redis-store.js';
-import { KEPT_MS } from '../../../../src/modules/dead-letters/replays/store.js';
+import { KEPT_MS, ReplayStore } from '../../../../src/modules/dead-letters/replays/redis-store.js';
 import { liveTasks } from '../../../support/live-tasks.js';
 import { testReplayStore } from './store.suite.js';
 
 testReplayStore(async () => {
   const { keys, clock, redis, close } = await liveTasks();
-  const store = new RedisReplayStore(redis, keys, { now: () => clock.now() });
+  const store = new ReplayStore(redis, keys, { now: () => clock.now() });
   return { store, now: () => clock.now(), pass: (ms) => clock.advance(ms), close };
 });
 
 it('sets an expiry on every key', async () => {
   const { keys, redis, storedKeys, close } = await liveTasks();
-  const store = new RedisReplayStore(redis, keys);
+  const store = new ReplayStore(redis, keys);
   await store.begin({ id: 'p1', request: {}, by: 'ann' });
   await store.take('m1', 1000);
   await store.end('p1', 'm1', { selected: 0, redriven: 0, refused: 0, refusals: [] });

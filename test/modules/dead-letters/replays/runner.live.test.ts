@@ -2,7 +2,7 @@
 
 import { capability } from '../../../../src/core/worker/capability.js';
 import { beginReplay } from '../../../../src/modules/dead-letters/replays/begin.js';
-import type { StoredReplay } from '../../../../src/modules/dead-letters/replays/store.js';
+import type { StoredReplay } from '../../../../src/modules/dead-letters/replays/redis-store.js';
 import { eventually } from '../../../support/eventually.js';
 import { type World, world } from '../../../support/world.js';
 

@@ -1,5 +1,5 @@
 // Contract tests for every ReplayStore, in memory and on Redis.
-import type { ReplayStore } from '../../../../src/modules/dead-letters/replays/store.js';
+import type { ReplayStore } from '../../../../src/modules/dead-letters/replays/redis-store.js';
 
 export interface ReplayStoreWorld {
   readonly store: ReplayStore;

@@ -11,7 +11,7 @@ import { isSpread, partitionOf } from '../../../../src/base/partitions.js';
 import { isStoreFull } from '../../../../src/base/redis/memory.js';
 import { partitionPrefix, taggedPrefix } from '../../../../src/base/redis/slot.js';
 import { Blobs } from '../../../../src/core/data/blobs/blobs.js';
-import { RedisBlobIndex } from '../../../../src/core/data/blobs/redis-store.js';
+import { BlobIndex } from '../../../../src/core/data/blobs/redis-store.js';
 import { CHECK_INTERVAL_MS } from '../../../../src/core/data/blobs/store.js';
 import { sweepBlobs } from '../../../../src/core/data/blobs/sweeper.js';
 import { closeBreaker, openBreaker } from '../../../../src/core/policies/breakers/manage.js';
@@ -361,7 +361,7 @@ it('keeps the blobs of a tree whose only task is in another partition', async ()
   try {
     const { ports, config, emitter } = w.client.instance;
     let now = Date.now();
-    const blobIndex = new RedisBlobIndex(w.redis, keysFor(w.keyPrefix), () => now);
+    const blobIndex = new BlobIndex(w.redis, keysFor(w.keyPrefix), () => now);
     const blobs = new Blobs({ blobIndex }, { ...config, MUSTER_BLOBS: pathToFileURL(folder).href });
     const parent = `${'a'.repeat(20)}-_2`;
     const below = w.client.onBehalfOf({

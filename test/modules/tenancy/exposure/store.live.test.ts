@@ -1,7 +1,6 @@
 // The contract of the GuestStore, in memory and on Redis.
 
-import { RedisGuestStore } from '../../../../src/modules/tenancy/exposure/redis-store.js';
-import type { GuestStore } from '../../../../src/modules/tenancy/exposure/store.js';
+import { GuestStore } from '../../../../src/modules/tenancy/exposure/redis-store.js';
 import { newStores } from '../../../support/embedded.js';
 import { liveTasks } from '../../../support/live-tasks.js';
 
@@ -12,7 +11,7 @@ const STORES = {
   memory: async () => ({ store: newStores().guests, close: async () => undefined }),
   async Redis() {
     const { connect, keys, close } = await liveTasks();
-    return { store: new RedisGuestStore(await connect('guests'), keys), close };
+    return { store: new GuestStore(await connect('guests'), keys), close };
   },
 };
 

@@ -1,6 +1,6 @@
 // Runs the OverviewStore contract tests on Redis.
 
-import { RedisLimitStore } from '../../../../src/core/policies/limits/redis-store.js';
+import { LimitStore } from '../../../../src/core/policies/limits/redis-store.js';
 import { RedisDeadLetterStore } from '../../../../src/core/queue/dead-letters/redis-store.js';
 import { MAX_SCANNED } from '../../../../src/modules/views/overview/deferred.js';
 import { RedisOverviewStore } from '../../../../src/modules/views/overview/redis-store.js';
@@ -58,7 +58,7 @@ it('counts withheld tasks, and bounds the count of limited tasks without hiding 
         stored: live.storedKeys,
       }),
     ];
-    const limits = new RedisLimitStore(redis, live.keys);
+    const limits = new LimitStore(redis, live.keys);
     await redis.sadd(live.keys.paused, 'docs');
     await stage.submit('held', { capability: 'docs' });
     await stage.submit('free', { capability: 'build' });

@@ -13,14 +13,14 @@ import {
   MAX_LABEL_VALUES,
   MAX_LABELS,
 } from '../../../../src/modules/views/throughput/charts/tally.js';
-import { RedisThroughputStore } from '../../../../src/modules/views/throughput/redis-store.js';
+import { ThroughputStore } from '../../../../src/modules/views/throughput/redis-store.js';
 import { embeddedRedis } from '../../../support/embedded.js';
 
 const settled = () => new Promise(setImmediate);
 
 function stage() {
   const clock = new ManualClock();
-  const store = new RedisThroughputStore(embeddedRedis(clock), MEMORY_KEYS, clock);
+  const store = new ThroughputStore(embeddedRedis(clock), MEMORY_KEYS, clock);
   const recorder = (load?: FleetLoad) =>
     new ChartRecorder({
       store,
@@ -67,7 +67,7 @@ it('agrees with the events, across processes, restarts and writes whose response
         if (after === 'redelivery') processes[1 - process]!.count([{ ...completed, redelivered: true }]);
         if (after === 'lost response') {
           const put = jest.spyOn(store, 'putPeriod').mockImplementation(async (counted) => {
-            await RedisThroughputStore.prototype.putPeriod.call(store, counted);
+            await ThroughputStore.prototype.putPeriod.call(store, counted);
             throw new Error('lost');
           });
           clock.advance(1000);

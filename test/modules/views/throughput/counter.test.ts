@@ -3,9 +3,9 @@ import { MEMORY_KEYS } from '../../../../src/app/memory-stores.js';
 import { systemNames } from '../../../../src/base/time/clock.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { ThroughputCounter } from '../../../../src/modules/views/throughput/counter.js';
-import { RedisThroughputStore } from '../../../../src/modules/views/throughput/redis-store.js';
+import { ThroughputStore } from '../../../../src/modules/views/throughput/redis-store.js';
 import { throughputOf, typicalMs } from '../../../../src/modules/views/throughput/rules.js';
-import { ALL, MINUTE_MS, type ThroughputStore } from '../../../../src/modules/views/throughput/store.js';
+import { ALL, MINUTE_MS } from '../../../../src/modules/views/throughput/store.js';
 import { embeddedRedis } from '../../../support/embedded.js';
 import { counts } from './store.suite.js';
 
@@ -13,7 +13,7 @@ const clock = new ManualClock();
 let store: ThroughputStore;
 let counter: ThroughputCounter;
 beforeEach(() => {
-  store = new RedisThroughputStore(embeddedRedis(clock), MEMORY_KEYS, clock);
+  store = new ThroughputStore(embeddedRedis(clock), MEMORY_KEYS, clock);
   counter = new ThroughputCounter({ store, clock, names: systemNames, emitter: { emit: () => undefined } });
 });
 const minute = () => Math.floor(clock.now() / MINUTE_MS);

@@ -1,7 +1,8 @@
 // Contract tests for every ThroughputStore, in memory and on Redis.
 import { RANGES } from '../../../../src/modules/views/throughput/charts/measures.js';
+import type { ThroughputStore } from '../../../../src/modules/views/throughput/redis-store.js';
 import { bucketOf } from '../../../../src/modules/views/throughput/rules.js';
-import type { Counts, ThroughputStore } from '../../../../src/modules/views/throughput/store.js';
+import type { Counts } from '../../../../src/modules/views/throughput/store.js';
 
 export interface ThroughputWorld {
   readonly store: ThroughputStore;

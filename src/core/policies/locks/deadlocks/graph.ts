@@ -6,8 +6,9 @@ import { LOCK_TARGET } from '../../../queue/task/rules/reserved-keys.js';
 import type { TaskWaitStore } from '../../../queue/waits/store.js';
 import type { Task } from '../../../tasks/contract.js';
 import type { TaskListing } from '../../../tasks/queries/store.js';
+import type { LockStore } from '../redis-store.js';
 import { partyText } from '../rules.js';
-import type { HoldingTicket, LockStore, WaitingTicket } from '../store.js';
+import type { HoldingTicket, WaitingTicket } from '../store.js';
 import type { WaitNode } from './rules.js';
 
 /** Nodes beyond this limit are assumed able to proceed. A task has two nodes. */

@@ -5,7 +5,7 @@ import type { Shard } from '../../../../base/redis/client.js';
 import { type MemoryUse, memoryText, reaches, WARNING_PERCENT } from '../../../../base/redis/memory.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count, list } from '../../../../base/wording.js';
-import type { BreakerChange } from '../../../../core/policies/breakers/store.js';
+import type { BreakerChange } from '../../../../core/policies/breakers/redis-store.js';
 import { partyText } from '../../../../core/policies/locks/rules.js';
 import type { LockState } from '../../../../core/policies/locks/store.js';
 import { type AgentRecord, hasLazyQueues } from '../../../../core/registry/contract.js';

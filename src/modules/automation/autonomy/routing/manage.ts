@@ -4,8 +4,8 @@ import { name } from '../../../../base/names.js';
 import { validate } from '../../../../base/validation/validate.js';
 import type { AutonomyHost } from '../ports.js';
 import { type Routing, type RoutingMode, routingMode } from './contract.js';
+import type { RoutingStore } from './redis-store.js';
 import { comparisonsOf, EMPTY_STATS, routingOf } from './rules.js';
-import type { RoutingStore } from './store.js';
 
 export const routingKey = ({ capability, label = '' }: Routing): string => `${capability} ${label}`;
 

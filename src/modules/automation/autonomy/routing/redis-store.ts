@@ -1,4 +1,4 @@
-// The RoutingStore on Redis.
+// The store of learned routing. The registry records each choice of agent when it reserves a slot.
 
 import type { Redis } from 'ioredis';
 import { writeAll } from '../../../../base/redis/commands.js';
@@ -6,9 +6,30 @@ import { jsonForLua } from '../../../../base/redis/script.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../../../core/catalog.js';
 import { replies } from '../../../../core/tasks/queries/reading.js';
+import type { RoutingMode } from './contract.js';
 import type { RoutingKeys } from './keys.js';
 import type { RoutingStats } from './rules.js';
-import type { Choice, Learned, RoutingStore, SetMode } from './store.js';
+
+export interface SetMode {
+  readonly mode: RoutingMode;
+  readonly by: string;
+}
+
+/** The percentage of tasks to route by cost, and the cost of a task at each agent. */
+export interface Learned {
+  readonly share: number | 'off';
+  readonly costs: ReadonlyMap<string, number>;
+  /** Applies instead to the tasks that have this label. Those with another value are routed by load. */
+  readonly byLabel?: { readonly label: string; readonly values: ReadonlyMap<string, Omit<Learned, 'byLabel'>> };
+}
+
+/** The agent selected for an attempt, and the agent with the lowest learned cost. */
+export interface Choice {
+  readonly task: string;
+  readonly attempt: number;
+  readonly agent: string;
+  readonly cheapest?: string;
+}
 
 /** Unless a manager refreshes the learned costs within this time, routing falls back to the least loaded agent. */
 const LEARNED_MS = 60_000;
@@ -22,19 +43,23 @@ function learnedText({ share, costs, byLabel }: Learned): string {
   return `${own}\n${jsonForLua({ label: byLabel.label, values }).replaceAll(' ', '\\u0020')}`;
 }
 
-export class RedisRoutingStore implements RoutingStore {
+/** Methods reject with STORE_UNAVAILABLE, and are safe to retry. */
+export class RoutingStore {
   readonly #redis: Redis;
   readonly #keys: RoutingKeys & CoreKeys;
 
+  /** @internal */
   constructor(redis: Redis, keys: RoutingKeys & CoreKeys) {
     this.#redis = redis;
     this.#keys = keys;
   }
 
+  /** The capabilities that have recorded attempts. */
   async capabilities(): Promise<readonly string[]> {
     return (await this.#call(() => this.#redis.smembers(this.#keys.choosing))).sort();
   }
 
+  /** The recorded attempts whose outcome has not been processed yet. */
   async chosen(capability: string): Promise<readonly Choice[]> {
     const stored = await this.#call(() => this.#redis.hgetall(this.#keys.chosen(capability)));
     return Object.entries(stored).map(([field, text]) => {
@@ -50,10 +75,12 @@ export class RedisRoutingStore implements RoutingStore {
     await this.#call(() => this.#redis.hdel(this.#keys.chosen(capability), ...fields));
   }
 
+  /** By capability. */
   async stats(): Promise<ReadonlyMap<string, RoutingStats>> {
     return this.#read<RoutingStats>(this.#keys.routing);
   }
 
+  /** Stores the statistics, and the costs that the registry routes by for the next minute. */
   async saveStats(capability: string, stats: RoutingStats, learned: Learned): Promise<void> {
     await writeAll(this.#redis, this.#keys.prefix, [
       ['HSET', this.#keys.routing, capability, JSON.stringify(stats)],
@@ -61,6 +88,7 @@ export class RedisRoutingStore implements RoutingStore {
     ]);
   }
 
+  /** Deletes all data of a capability except its mode. */
   async remove(capability: string): Promise<void> {
     const { routing, learned, chosen, choosing } = this.#keys;
     await this.#call(async () =>
@@ -74,10 +102,12 @@ export class RedisRoutingStore implements RoutingStore {
     );
   }
 
+  /** The modes that operators have set, by capability. */
   async modes(): Promise<ReadonlyMap<string, SetMode>> {
     return this.#read<SetMode>(this.#keys.routingModes);
   }
 
+  /** undefined restores the default mode. */
   async setMode(capability: string, mode: SetMode | undefined): Promise<void> {
     const { routingModes: key } = this.#keys;
     await writeAll(this.#redis, this.#keys.prefix, [

@@ -5,7 +5,7 @@
 // depends on load and chance, not on the task, so the two groups are comparable.
 
 import type { Routing, RoutingMode } from './contract.js';
-import type { Learned } from './store.js';
+import type { Learned } from './redis-store.js';
 
 /** The attempts an agent needs before it can be preferred. */
 const MIN_AGENT_ATTEMPTS = 5;

@@ -6,6 +6,7 @@ import { agentOf } from '../../../../base/instances.js';
 import { undoneBy } from '../../../../core/queue/task/rules/of-workflow.js';
 import type { AgentRecord } from '../../../../core/registry/contract.js';
 import type { AutonomyHost } from '../ports.js';
+import type { Choice } from './redis-store.js';
 import {
   comparisonsOf,
   decide,
@@ -18,7 +19,6 @@ import {
   type RoutingStats,
   withLabel,
 } from './rules.js';
-import type { Choice } from './store.js';
 
 const INTERVAL_MS = 2000;
 const RETENTION_MS = 30 * 86_400_000;

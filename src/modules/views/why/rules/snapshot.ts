@@ -4,7 +4,7 @@
 import { clip } from '../../../../base/clip.js';
 import { redactText } from '../../../../base/telemetry/redact.js';
 import { formatDuration } from '../../../../base/time/duration.js';
-import type { BreakerState } from '../../../../core/policies/breakers/store.js';
+import type { BreakerState } from '../../../../core/policies/breakers/redis-store.js';
 import type { StoredBudget } from '../../../../core/policies/budgets/store.js';
 import type { LimitPlace, LimitState } from '../../../../core/policies/limits/store.js';
 import type { LockState } from '../../../../core/policies/locks/store.js';

@@ -1,18 +1,17 @@
 // Runs the RiskStore contract tests on Redis, and checks that the approvals of old tasks expire.
-import { RedisRiskStore } from '../../../../../src/modules/automation/autonomy/risk/redis-store.js';
-import { GIVEN_KEPT_MS } from '../../../../../src/modules/automation/autonomy/risk/store.js';
+import { GIVEN_KEPT_MS, RiskStore } from '../../../../../src/modules/automation/autonomy/risk/redis-store.js';
 import { liveTasks } from '../../../../support/live-tasks.js';
 import { testRiskStore } from './store.suite.js';
 
 testRiskStore(async () => {
   const { keys, connect, close } = await liveTasks();
-  return { store: new RedisRiskStore(await connect('risks'), keys), close };
+  return { store: new RiskStore(await connect('risks'), keys), close };
 });
 
 it("expires a task's approvals 30 days after it ends", async () => {
   const { keys, connect, close } = await liveTasks();
   const redis = await connect('risks');
-  const store = new RedisRiskStore(redis, keys);
+  const store = new RiskStore(redis, keys);
   const note = { capability: 'deploy', rule: { from: undefined, to: undefined }, task: 't' };
   await store.change({ ...note, given: { from: undefined, to: [] }, checkAt: 1 });
   expect(await redis.pttl(keys.given('t'))).toBe(-1);

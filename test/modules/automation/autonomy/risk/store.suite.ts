@@ -2,7 +2,7 @@
 
 import type { GivenApproval } from '../../../../../src/core/tasks/approvals/contract.js';
 import type { RiskRule } from '../../../../../src/modules/automation/autonomy/risk/contract.js';
-import type { RiskStore } from '../../../../../src/modules/automation/autonomy/risk/store.js';
+import type { RiskStore } from '../../../../../src/modules/automation/autonomy/risk/redis-store.js';
 
 export interface RiskWorld {
   readonly store: RiskStore;

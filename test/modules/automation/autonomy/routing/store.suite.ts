@@ -2,8 +2,8 @@
 
 import type { AgentStore } from '../../../../../src/core/registry/store.js';
 import type { TaskStore } from '../../../../../src/core/stores.js';
+import type { RoutingStore } from '../../../../../src/modules/automation/autonomy/routing/redis-store.js';
 import { EMPTY_STATS } from '../../../../../src/modules/automation/autonomy/routing/rules.js';
-import type { RoutingStore } from '../../../../../src/modules/automation/autonomy/routing/store.js';
 import { aCard } from '../../../../core/registry/store-world.js';
 import { aContext, aTask } from '../../../../support/task-stage.js';
 
