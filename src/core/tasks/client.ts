@@ -6,7 +6,6 @@ import { exchangeName } from '../../base/bus/topology.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
-import { extended } from '../../base/extended.js';
 import { digestOf } from '../../base/json/digest.js';
 import { joinTaskId, splitTaskId } from '../../base/names.js';
 import type { PriorityInput } from '../../base/priority.js';
@@ -254,14 +253,15 @@ export async function submitTask(
     workflow: isTracing() ? await workflowTypeOf(core, spec) : undefined,
   };
   return submitSpan(about, ports.random, async (traceparent, traceExtras) => {
-    const from = extended(origin, {
+    const from = {
+      ...origin,
       traceparent,
       traceExtras,
       ...carriedBy(origin, how),
       ...(how.isAccepted && { isAccepted: true }),
       ...(how.reply && { reply: how.reply }),
       ...(how.sourceId && { sourceId: how.sourceId }),
-    });
+    };
     if (run === undefined) {
       const submit = () => taskCommands.submissions.submit(spec, from, how.idempotencyKey, how.id);
       const replace = (refusal: Partial<MusterError>) =>

@@ -6,7 +6,6 @@ import { EXPIRES_HEADER, priorityOfKey } from '../../../base/bus/names.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
 import { INBOX_TTL_MS } from '../../../base/bus/topology.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
-import { extended } from '../../../base/extended.js';
 import { agentName } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { TaskMessage } from '../../tasks/contract.js';
@@ -14,7 +13,7 @@ import type { TaskMessage } from '../../tasks/contract.js';
 /** The routing key supplies the priority of a task whose body states none. */
 export function withPriorityOfKey(task: TaskMessage, routingKey: string): TaskMessage {
   const priority = task.priority ?? priorityOfKey(routingKey);
-  return priority === task.priority ? task : (extended(task, { priority }) as TaskMessage);
+  return priority === task.priority ? task : ({ ...task, priority } as TaskMessage);
 }
 
 /** Assigns a task to the agent to which its message was sent. Throws INVALID_INPUT. */

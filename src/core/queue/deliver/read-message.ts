@@ -7,7 +7,6 @@ import { retryPolicy } from '../../../base/async/retry.js';
 import { addressOf } from '../../../base/bus/names.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
 import { InvalidInput, Malformed, PayloadTooLarge } from '../../../base/errors/errors.js';
-import { extended } from '../../../base/extended.js';
 import { decompressed, MAX_BODY_BYTES, parseMessageBody, readPlainBody } from '../../../base/json/body.js';
 import { salvageFields } from '../../../base/json/parse.js';
 import { limitKey, NAME_PATTERN, splitTaskId, TASK_ID_PATTERN } from '../../../base/names.js';
@@ -79,9 +78,9 @@ export function decodeTask(message: IncomingMessage, limits: Limits): DecodedTas
   const decoded = decodeBody(message, limits);
   const stated: Stated = decoded.task;
   const prioritized = withPriorityOfKey(decoded.task, message.routingKey);
-  if (!decoded.foreign) return extended(decoded, { task: prioritized, stated });
+  if (!decoded.foreign) return { ...decoded, task: prioritized, stated };
   const task = withAddress(prioritized, addressOf(message));
-  return extended(decoded, { task: task.budget === undefined ? task : { ...task, budgeted: true }, stated });
+  return { ...decoded, task: task.budget === undefined ? task : { ...task, budgeted: true }, stated };
 }
 
 function decodeBody(message: IncomingMessage, limits: Limits): Omit<DecodedTask, 'stated'> {

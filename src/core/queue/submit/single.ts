@@ -1,6 +1,5 @@
 // The stages of pipeline.ts that are specific to a standalone task.
 
-import { extended } from '../../../base/extended.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { isKnown, PartitionUnknown, partitionOf } from '../../../base/partitions.js';
 import { storeFull } from '../../../base/redis/memory.js';
@@ -60,7 +59,7 @@ export class SingleSubmission implements Submission<SubmitAnswer, Submitted> {
     const source_id = origin.sourceId;
     const isPlain =
       (submitted_by ?? source_id ?? origin.parent ?? origin.untrusted ?? origin.traceExtras ?? labels) === undefined;
-    const template = isPlain ? spec : extended(spec, extended(inherit(origin, labels), { submitted_by, source_id }));
+    const template = isPlain ? spec : { ...spec, ...inherit(origin, labels), submitted_by, source_id };
     this.#built = prepareTask(id, template, origin.traceparent, NO_LIMITS);
     if (origin.reply !== undefined) Object.assign(this.#built, { reply: JSON.stringify(origin.reply) });
     if (isRepeatable(this.request)) this.#digest = digestOf(withoutStep(this.#spec));

@@ -2,7 +2,6 @@
 // and restored tasks. It dispatches a ready task only after storing it, and never a published one, which has a message.
 
 import { InvalidInput } from '../../../base/errors/errors.js';
-import { extended } from '../../../base/extended.js';
 import { splitTaskId } from '../../../base/names.js';
 import { PRIORITIES } from '../../../base/priority.js';
 import type { RootTerms, TaskMessage, TaskSpec } from '../../tasks/contract.js';
@@ -62,7 +61,7 @@ export function contextOf(
   }
   const context = { owner: instance, traceparent: origin.traceparent, root: origin.root ?? splitTaskId(id).run, hops };
   return counts && hops > 0 && origin.root !== undefined
-    ? extended(context, { maxDescendants: limits.maxDescendants })
+    ? { ...context, maxDescendants: limits.maxDescendants }
     : context;
 }
 
@@ -83,12 +82,13 @@ export class TaskWriter {
     if (!isPublished) outcomes.expect(task.id);
     // A restored descendant goes through a claim, which checks whether its tree was cancelled.
     const assigns = !isPublished && (isNew || task.lineage?.parent === undefined) && dispatcher.assigns;
-    const context = extended(contextOf(this.deps, task.id, origin, isNew && write.counts), {
+    const context = {
+      ...contextOf(this.deps, task.id, origin, isNew && write.counts),
       owner: isPublished ? '' : instance,
       mergeDigest: write.mergeDigest || undefined,
       watermark: write.watermark,
       isRestored: !isNew,
-    });
+    };
     const digest = isNew ? write.digest : FROM_MESSAGE;
     let answer = await tasks.submit(task, context, digest, assigns);
     // It was accepted before its tree was cancelled. So it is cancelled like its siblings, unless it is detached.

@@ -4,7 +4,6 @@
 
 import type { RetryPolicy } from '../../../base/async/retry.js';
 import { inBackground } from '../../../base/async/service.js';
-import { extended } from '../../../base/extended.js';
 import { agentOf, BUS_ONLY, keepsStoreConnection } from '../../../base/instances.js';
 import { toPriority } from '../../../base/priority.js';
 import type { CoreInstance } from '../../instance.js';
@@ -109,7 +108,7 @@ export async function settleFor(
       isCompensation: isCompensation(held.id, message.parameters),
       policy: policyOf(ended),
     };
-    deps.counted(extended(held, facts), holder, end);
+    deps.counted({ ...held, ...facts }, holder, end);
   }
   await dispatchReleased(deps, answer);
   return 'settled';
@@ -171,9 +170,7 @@ async function judge(instance: CoreInstance, ...[attempt, holder, end]: Paramete
   if (limits !== false) breakers.latest.record(of, result, true);
   const history = result === 'failed' ? await ports.tasks.history(id) : [];
   // A compensation is no probe, and its success does not show that the workflow itself works.
-  if (
-    attempt.isCompensation ? result !== 'failed' : await wasProbe(instance, extended(of, { holder, token }), judgement)
-  )
+  if (attempt.isCompensation ? result !== 'failed' : await wasProbe(instance, { ...of, holder, token }, judgement))
     return;
   if (result === 'released' || limits === false) return;
   if (error !== undefined && isRepeat(history, breakerRulesWith(breakers.rules, limits).windowMs, ignore)) return;

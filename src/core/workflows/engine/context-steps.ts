@@ -3,7 +3,6 @@
 
 import { hash } from 'node:crypto';
 import { InvalidInput } from '../../../base/errors/errors.js';
-import { extended } from '../../../base/extended.js';
 import { canonical, digestOf } from '../../../base/json/digest.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import { refusePromise } from '../../../base/validation/promises.js';
@@ -281,8 +280,7 @@ export function submission(
   // The type omits debouncing, but JavaScript may ask for it. The result might be that of another input.
   if (Object((how as SubmitOptions).unique).debounceMs !== undefined)
     return () => Promise.reject(InvalidInput('The task of a step', 'it cannot be debounced: use client.submit()'));
-  const submit = (idempotencyKey: string) =>
-    client.direct.submit(named as never, given, extended(how, { idempotencyKey }));
+  const submit = (idempotencyKey: string) => client.direct.submit(named as never, given, { ...how, idempotencyKey });
   return beforeSubmit === undefined ? submit : (key) => beforeSubmit(runIdOfKey(key)).then(() => submit(key));
 }
 

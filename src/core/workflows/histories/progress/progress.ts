@@ -1,6 +1,5 @@
 // The state that results from reading the entries of a history in order. The other files here are its parts.
 
-import { extended } from '../../../../base/extended.js';
 import { strictest, type Untrusted } from '../../../queue/task/untrusted/contract.js';
 import type { StepKind, StepRole } from '../contract.js';
 import { hasResult } from '../followers.js';
@@ -89,7 +88,7 @@ export class Progress {
         this.lastWaitAt = number;
         if (this.steps.delete(entry.step)) this.#completions = undefined;
         this.halted.delete(entry.step);
-        this.waits.set(entry.step, extended(withEnd(entry), { number }));
+        this.waits.set(entry.step, { ...withEnd(entry), number });
         this.code.owners.add(entry.step, entry.for);
         if (entry.role !== undefined) this.#roles.set(entry.step, entry.role);
         if (entry.identity !== undefined) this.code.starts.set(entry.step, this.waits.get(entry.step)!);
