@@ -116,8 +116,7 @@ export function memoryPorts(
     readonly observe?: (emitter: Emitter) => void;
   } = {},
 ): MemoryPorts {
-  const world = worlds.get(prefix) ?? new MemoryWorld(options);
-  worlds.set(prefix, world);
+  const world = worlds.getOrInsertComputed(prefix, () => new MemoryWorld(options));
   const ports = portsOf(world, options.observe);
   return {
     ...ports,

@@ -24,9 +24,7 @@ const registered = new WeakMap<MetricsRegistry, Registered>();
 
 /** Throws PACKAGE_MISSING. */
 export function registerMetrics(registry: MetricsRegistry, clock: Clock): Registered {
-  const found = registered.get(registry) ?? register(registry, clock);
-  registered.set(registry, found);
-  return found;
+  return registered.getOrInsertComputed(registry, () => register(registry, clock));
 }
 
 function register(registry: MetricsRegistry, clock: Clock): Registered {

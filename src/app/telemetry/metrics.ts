@@ -152,8 +152,7 @@ function limit(label: string, values: LabelValues, seen: Map<string, Set<string>
     const known = new Set(values);
     return (value) => known.has(value);
   }
-  const known = seen.get(label) ?? new Set();
-  seen.set(label, known);
+  const known = seen.getOrInsertComputed(label, () => new Set());
   return (value) => {
     if (known.has(value)) return true;
     if (known.size >= values.cap) return false;
@@ -169,16 +168,13 @@ type ReadSource = (source: Source) => Promise<unknown>;
 function createSourceReader(options: MetricsOptions, failed: (source: string) => void): ReadSource {
   const pending = new Map<string, Promise<unknown>>();
   return (source) => {
-    let result = pending.get(source);
-    if (result === undefined) {
-      result = withTimeout(options.clock, async () => options.gauges![source]!())
+    return pending.getOrInsertComputed(source, () =>
+      withTimeout(options.clock, async () => options.gauges![source]!())
         .catch(() => {
           failed(source);
         })
-        .finally(() => pending.delete(source));
-      pending.set(source, result);
-    }
-    return result;
+        .finally(() => pending.delete(source)),
+    );
   };
 }
 

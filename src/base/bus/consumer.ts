@@ -288,9 +288,8 @@ export class Consumer implements Subscription {
       return;
     }
     if (this.#isAbandoned) {
-      const unwanted = this.#unwanted.get(channel) ?? [];
+      const unwanted = this.#unwanted.getOrInsert(channel, []);
       unwanted.push(raw);
-      this.#unwanted.set(channel, unwanted);
       return;
     }
     const plain = fromAmqp(raw, this.queue);

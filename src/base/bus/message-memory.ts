@@ -32,8 +32,7 @@ export class MessageMemory {
   /** Calls `work`, which parses the message, synchronously if there is room. */
   run<T>(consumer: string, message: IncomingMessage, work: () => Promise<T>): Promise<T> {
     const cost = Math.min(costOfMessage(message), Math.floor(this.#capacity * SHARE));
-    const account = this.#accounts.get(consumer) ?? { used: 0, waiting: [] };
-    this.#accounts.set(consumer, account);
+    const account = this.#accounts.getOrInsert(consumer, { used: 0, waiting: [] });
     const perform = async (): Promise<T> => {
       try {
         return await work();

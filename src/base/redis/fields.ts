@@ -39,11 +39,10 @@ const names = new WeakMap<Fields, ReadonlyMap<string, string>>();
 
 /** Converts an HGETALL reply. Unknown fields, such as those of a later version, are omitted. */
 export function readHash<F extends Fields>(fields: F, stored: Readonly<Record<string, string>>): Values<F> {
-  let byStored = names.get(fields);
-  if (byStored === undefined) {
-    byStored = new Map(Object.entries(fields).map(([name, field]) => [field.stored, name]));
-    names.set(fields, byStored);
-  }
+  const byStored = names.getOrInsertComputed(
+    fields,
+    () => new Map(Object.entries(fields).map(([name, field]) => [field.stored, name])),
+  );
   const values: Record<string, unknown> = {};
   for (const key in stored) {
     const name = byStored.get(key);

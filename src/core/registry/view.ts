@@ -147,8 +147,7 @@ export class View {
       }
     }
     for (const { name } of after?.capabilities ?? []) {
-      const agents = this.#byCapability.get(name) ?? new Map<string, AgentRecord>();
-      this.#byCapability.set(name, agents.set(after!.agent_id, after!));
+      this.#byCapability.getOrInsertComputed(name, () => new Map()).set(after!.agent_id, after!);
     }
   }
 

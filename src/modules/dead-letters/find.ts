@@ -137,8 +137,7 @@ export async function readBodies(
         await take({ letter, body: Buffer.from(text), edited: about });
       else {
         if (about !== undefined) edits.set(letter.id, about);
-        const inQueue = queues.get(letter.queue) ?? new Map<string, DeadLetter>();
-        queues.set(letter.queue, inQueue.set(nameOf(letter), letter));
+        queues.getOrInsertComputed(letter.queue, () => new Map()).set(nameOf(letter), letter);
       }
     }
   }

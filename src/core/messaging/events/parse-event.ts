@@ -5,10 +5,5 @@ export type EventData = Readonly<Record<string, unknown>>;
 const parsed = new WeakMap<object, EventData>();
 
 export function parseEvent(event: { readonly text: string }): EventData {
-  let data = parsed.get(event);
-  if (data === undefined) {
-    data = JSON.parse(event.text) as EventData;
-    parsed.set(event, data);
-  }
-  return data;
+  return parsed.getOrInsertComputed(event, () => JSON.parse(event.text) as EventData);
 }

@@ -36,8 +36,7 @@ export function readFields(fields: Iterable<Field>): StoredSubscription[] {
   const found = new Map<string, Entry>();
   for (const [field, value] of fields) {
     const [name = '', kind, pattern = ''] = field.split(' ');
-    const entry = found.get(name) ?? { patterns: [] };
-    found.set(name, entry);
+    const entry = found.getOrInsert(name, { patterns: [] });
     if (kind === 'pattern') entry.patterns.push(pattern);
     if (kind === 'added') entry.added = (entry.added ?? new Map()).set(pattern, value.split(' '));
     if (kind === 'used') entry.usedAt = (entry.usedAt ?? new Map()).set(pattern, Number(value));

@@ -48,8 +48,7 @@ export class TenantFailures {
   }
 
   #add(tenant: string, result: keyof Results): Results {
-    const results = this.#results.get(tenant) ?? { succeeded: 0, failed: 0 };
-    this.#results.set(tenant, results);
+    const results = this.#results.getOrInsert(tenant, { succeeded: 0, failed: 0 });
     if (this.#isFailing(results)) this.#failingTenants -= 1;
     results[result] += 1;
     if (this.#isFailing(results)) this.#failingTenants += 1;

@@ -78,11 +78,9 @@ const waiting = new WeakMap<CoreInstance, Map<string, Set<Waiter>>>();
 
 /** Resolves to true when reserving is worth another try, and to false if the wait gave up or was aborted. */
 export function waitForRoom(instance: CoreInstance, root: string, wait: RoomWait): Promise<boolean> {
-  const roots = waiting.get(instance) ?? new Map<string, Set<Waiter>>();
-  waiting.set(instance, roots);
+  const roots = waiting.getOrInsertComputed(instance, () => new Map());
   const isPolled = roots.has(root);
-  const waiters = roots.get(root) ?? new Set<Waiter>();
-  roots.set(root, waiters);
+  const waiters = roots.getOrInsertComputed(root, () => new Set());
   return new Promise((resolve) => {
     let off = (): void => undefined;
     const end = (isWorthTrying: boolean): void => {

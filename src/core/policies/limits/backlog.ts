@@ -27,8 +27,7 @@ export function countLimited({ groups, limits }: LimitBacklog): ReadonlyMap<stri
   for (const { capability, priority, keys, isAside, tasks } of groups.toSorted(byUrgency)) {
     const fitting = isAside ? Math.min(tasks, ...keys.map((key) => rooms.get(key)!)) : 0;
     for (const key of keys) rooms.set(key, rooms.get(key)! - fitting);
-    const count = counts.get(capability) ?? { tasks: 0, forAgents: [0, 0, 0, 0] };
-    counts.set(capability, count);
+    const count = counts.getOrInsert(capability, { tasks: 0, forAgents: [0, 0, 0, 0] });
     count.tasks += tasks;
     count.forAgents[priority]! += fitting;
   }

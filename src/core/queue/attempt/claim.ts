@@ -354,8 +354,7 @@ const warned = new WeakMap<Emitter, Set<string>>();
 
 /** Warns once per unknown field. A newer version of Muster submitted the task, and this version ignores the field. */
 function warn(emitter: Emitter, capability: string, fields: readonly string[]): void {
-  const known = warned.get(emitter) ?? new Set();
-  warned.set(emitter, known);
+  const known = warned.getOrInsertComputed(emitter, () => new Set());
   const fresh = fields.filter((name) => !known.has(name) && known.size < 100);
   for (const name of fresh) known.add(name);
   if (fresh.length > 0) emitter.emit('message.newer', { capability, fields: fresh.join(', ').slice(0, 500) });

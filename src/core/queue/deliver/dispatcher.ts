@@ -33,8 +33,7 @@ import type { ReadyTask } from '../task/store-types.js';
 import type { AssignedTask } from './assigned/message.js';
 import { Confirmations, messageOf } from './confirmations.js';
 import type { DispatcherDeps, Sending } from './deps.js';
-import type { Deferrals } from './relay.js';
-import { type RelayOutlet, relay } from './relay.js';
+import { type Deferrals, type RelayOutlet, relay } from './relay.js';
 import { reservationMs, SECOND_CHECK_MS } from './rules/outbox.js';
 
 /** The limit on concurrent publishes, far below the publisher's limit. Further messages wait in `#waiting`. */
@@ -251,9 +250,9 @@ export class Dispatcher {
     if (assignedTo !== undefined || leastConnections === true) return false;
     const { bus, prefix } = this.#deps;
     const queue = taskQueue(prefix, capability, priority);
-    const inspection =
-      this.#inspections.get(queue) ?? bus.inspect(queue).finally(() => this.#inspections.delete(queue));
-    this.#inspections.set(queue, inspection);
+    const inspection = this.#inspections.getOrInsertComputed(queue, () =>
+      bus.inspect(queue).finally(() => this.#inspections.delete(queue)),
+    );
     // Since RabbitMQ 4.2.6, a user may publish to queues that it may not inspect.
     const state = await inspection.catch((error) => {
       if (errorRecord(error).code !== BrokerRefused.code) throw error;

@@ -57,8 +57,7 @@ async function relayOnce(deps: DispatcherDeps, outlet: RelayOutlet, deferred: De
     const { task } = one;
     if (outlet.isSending(task)) continue;
     const name = taskQueue(deps.prefix, task.capability, one.queuedIn ?? task.priority);
-    const queue = queues.get(name) ?? new Memoized(() => bus.inspect(name));
-    queues.set(name, queue);
+    const queue = queues.getOrInsertComputed(name, () => new Memoized(() => bus.inspect(name)));
     const action = await relayAction(one, () => queue.get());
     if (action === 'await confirm') continue;
     if (one.checks > 0 && action !== 'defer' && task.assignedTo === undefined) deferred.doubt(task);

@@ -278,8 +278,7 @@ const made = new WeakMap<CoreInstance, Memoized<Reports>>();
 
 /** Returns one shared object per instance, so that reports on a task are handled in order. */
 export function reportsOf(instance: CoreInstance): Promise<Reports> {
-  const reports = made.get(instance) ?? new Memoized(() => make(instance));
-  made.set(instance, reports);
+  const reports = made.getOrInsertComputed(instance, () => new Memoized(() => make(instance)));
   return reports.get();
 }
 

@@ -60,9 +60,7 @@ export class Ancestry {
   }
 
   member(id: string): Promise<Member> {
-    const reading = this.#reading.get(id) ?? this.#read(id).finally(() => this.#reading.delete(id));
-    this.#reading.set(id, reading);
-    return reading;
+    return this.#reading.getOrInsertComputed(id, () => this.#read(id).finally(() => this.#reading.delete(id)));
   }
 
   /** A dead task is on the list of unpublished dead letters or in their index, until it is replayed or discarded. */

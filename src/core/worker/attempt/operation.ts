@@ -60,9 +60,8 @@ export class OperationPromise<T> extends Promise<T> {
     onRejected?: ((reason: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
     if (this.#wasResolved && onFulfilled && onRejected) {
-      const combination = combinations.get(onRejected) ?? { onFulfilled, needsAll: false };
+      const combination = combinations.getOrInsert(onRejected, { onFulfilled, needsAll: false });
       combination.needsAll ||= combination.onFulfilled !== onFulfilled;
-      combinations.set(onRejected, combination);
       this.#combination = combination;
     }
     this.isCaught ||= !onFulfilled && Boolean(onRejected);

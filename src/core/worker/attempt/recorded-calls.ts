@@ -206,8 +206,7 @@ export class RecordedCalls implements Calls {
     const scope = this.#scopeOfNode() ?? this.#scope;
     const digest = digestOf([scope.key, spec.name, spec.content]);
     scope.occurrences ??= new Map();
-    const seen = scope.occurrences.get(digest) ?? { next: 1, free: [] };
-    scope.occurrences.set(digest, seen);
+    const seen = scope.occurrences.getOrInsert(digest, { next: 1, free: [] });
     const number = seen.free.shift() ?? seen.next++;
     const record = `${CALL}${digest}:${number}`;
     // The code of a step is the declaration of one effect, and may run again as a whole.

@@ -109,8 +109,7 @@ export class RecordedWaits {
   #begin(id: string): Begun {
     const { tasks, clock } = this.#deps;
     const work = this.#order.beginWait(id, clock.monotonic());
-    const wait = this.#waits.get(id) ?? { work, stored: undefined };
-    this.#waits.set(id, wait);
+    const wait = this.#waits.getOrInsert(id, { work, stored: undefined });
     const record = { isKeyed: isIdOfKey(id) || this.submitted.has(id), attempt: this.#grant.attempt };
     const adopts = wait.stored === undefined && isStartedWithoutParent(id);
     wait.stored ??= markHandled(this.#store(() => recordWait(tasks, this.#grant, id, record, adopts)));

@@ -102,8 +102,7 @@ const queuePortsOf = ({ ports: { bus, agents, clock }, config }: CoreInstance, h
 const users = new WeakMap<Bus, Map<string, number>>();
 
 function countUsers({ ports: { bus } }: CoreInstance, capabilities: readonly string[], change: 1 | -1): void {
-  const counts = users.get(bus) ?? new Map<string, number>();
-  users.set(bus, counts);
+  const counts = users.getOrInsertComputed(bus, () => new Map());
   for (const name of capabilities) {
     const count = (counts.get(name) ?? 0) + change;
     if (count > 0) counts.set(name, count);

@@ -171,8 +171,7 @@ export class ContextSteps {
   /** Throws if the result of an earlier call with this key would replace other work. `addsUp`: even equal calls are. */
   #use(method: string, key: string, args: unknown, addsUp = false): void {
     const pass = this.#deps.pass?.() ?? this;
-    const used = this.#used.get(pass) ?? new Map<string, string>();
-    this.#used.set(pass, used);
+    const used = this.#used.getOrInsertComputed(pass, () => new Map());
     const digest = digestOfArguments(args);
     const before = used.get(`${method} ${key}`);
     if (before !== undefined && (addsUp || before !== digest))
@@ -186,8 +185,7 @@ export class ContextSteps {
   /** Another question or risk under the same key is another step. */
   #request<T>(step: ApprovalStep<T>): ApprovalStep<T> {
     const { key } = step;
-    const requests = this.#requests.get(key) ?? { asked: [], isOpen: false };
-    this.#requests.set(key, requests);
+    const requests = this.#requests.getOrInsert(key, { asked: [], isOpen: false });
     const asked = canonical(step.asked);
     if (!requests.asked.includes(asked)) {
       if (requests.isOpen)

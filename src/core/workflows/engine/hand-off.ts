@@ -30,8 +30,7 @@ export class HandOffs {
   async handOff(to: string | Named, options: HandOffOptions = { reason: '' }): Promise<Declined> {
     const release = this.#execution.hold();
     const caller = this.#host.calls.node ?? this;
-    const calls = this.#calls.get(caller) ?? new Map<string, number>();
-    this.#calls.set(caller, calls);
+    const calls = this.#calls.getOrInsertComputed(caller, () => new Map());
     const countCall = (receiver: string): number => calls.set(receiver, (calls.get(receiver) ?? 0) + 1).get(receiver)!;
     const [now, { rules }] = [this.#execution.now(), this.#execution];
     const answer = await this.#execution

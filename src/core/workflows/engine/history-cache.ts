@@ -25,7 +25,6 @@ export const takeHistory = (instance: CoreInstance, id: string): CachedHistory |
   caches.get(instance)?.take(id);
 
 export function keepHistory(instance: CoreInstance, id: string, history: CachedHistory, bytes: number): void {
-  const cache = caches.get(instance) ?? new Cache(instance.ports.clock, LIMITS);
-  caches.set(instance, cache);
+  const cache = caches.getOrInsertComputed(instance, () => new Cache(instance.ports.clock, LIMITS));
   cache.set(id, history, bytes);
 }

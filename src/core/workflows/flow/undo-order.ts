@@ -33,8 +33,7 @@ export async function tasksBeforeUndo(tasks: TaskStore, workflow: Task): Promise
 
 /** Any read that began after a mark was stored lists all tasks that the mark covers. `name` identifies the mark. */
 function sharedMembers(tasks: TaskStore, root: string, name: string): Promise<TreeTask[]> {
-  const open = reads.get(tasks) ?? new Map<string, Promise<TreeTask[]>>();
-  reads.set(tasks, open);
+  const open = reads.getOrInsertComputed(tasks, () => new Map());
   if (!open.has(name))
     open.set(
       name,

@@ -29,8 +29,7 @@ export function reportMismatches(
 
 async function record(instance: CoreInstance, of: OfWorkflow, found: readonly Mismatch[]): Promise<void> {
   const { tasks, mismatches, clock } = instance.ports;
-  const known = recorded.get(instance) ?? new Cache<string>(clock, RECORDED);
-  recorded.set(instance, known);
+  const known = recorded.getOrInsertComputed(instance, () => new Cache<string>(clock, RECORDED));
   const steps: Partial<Record<Mismatch['kind'], string>> = {};
   for (const { kind, step } of found) {
     if (known.get(`${kind} ${of.workflow}`) !== undefined) continue;

@@ -133,8 +133,7 @@ export function count(
 }
 
 export function addCounts(sums: Map<Series, Counts>, series: Series, counts: Counts): void {
-  const sum = sums.get(series) ?? {};
-  sums.set(series, sum);
+  const sum = sums.getOrInsert(series, {});
   for (const [what, n] of Object.entries(counts) as [keyof Counts, number][]) sum[what] = (sum[what] ?? 0) + n;
 }
 

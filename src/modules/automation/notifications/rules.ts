@@ -81,9 +81,8 @@ export function afterScan(
 function itemsOf(occurrences: readonly Occurrence[]): Notification['items'] {
   const groups = new Map<string, NotifiedItem>();
   for (const { mark, group = mark, at, item } of occurrences) {
-    const known = groups.get(group) ?? { ...item, count: 0, at: isoTime(at) };
+    const known = groups.getOrInsertComputed(group, () => ({ ...item, count: 0, at: isoTime(at) }));
     known.count += 1;
-    groups.set(group, known);
   }
   return [...groups.values()].sort((a, b) => b.count - a.count).slice(0, MAX_ITEMS);
 }

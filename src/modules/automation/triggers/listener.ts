@@ -122,8 +122,7 @@ class Listener {
 
   /** A reader that no longer fits is replaced in the next turn, when the broker has taken its messages back. */
   async #followQueue(queue: string, spec: EventTrigger | undefined): Promise<void> {
-    const reader = this.#queues.get(queue) ?? new QueueReader(this.#instance, queue, spec!);
-    this.#queues.set(queue, reader);
+    const reader = this.#queues.getOrInsertComputed(queue, () => new QueueReader(this.#instance, queue, spec!));
     if (spec !== undefined && reader.fits(spec)) return reader.check(spec);
     await reader.stop();
     this.#queues.delete(queue);

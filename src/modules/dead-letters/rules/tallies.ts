@@ -34,15 +34,14 @@ export class Tallies {
       error: { code: error.code, message: error.message },
     };
     const diedAt = Date.parse(died_at);
-    const tally = this.#byCause.get(causeOf(letter)) ?? {
+    const tally = this.#byCause.getOrInsertComputed(causeOf(letter), () => ({
       count: 0,
       firstAt: diedAt,
       newest,
       counters: new Map(),
       messages: new Map(),
       recent: this.#times.map(() => 0),
-    };
-    this.#byCause.set(causeOf(letter), tally);
+    }));
     tally.count += 1;
     tally.newest = newest;
     for (const [field, amount] of countersOf(letter)) addCount(tally.counters, field, amount);

@@ -80,11 +80,10 @@ const renamings = new WeakMap<Fields, ReadonlyMap<string, string>>();
 
 /** Replaces the abbreviations under which Redis stores fields. A field of a later version keeps its abbreviation. */
 export function withNames(fields: Fields, stored: Hash): Hash {
-  let names = renamings.get(fields);
-  if (names === undefined) {
-    names = new Map(Object.entries(fields).map(([name, field]) => [field.stored, name]));
-    renamings.set(fields, names);
-  }
+  const names = renamings.getOrInsertComputed(
+    fields,
+    () => new Map(Object.entries(fields).map(([name, field]) => [field.stored, name])),
+  );
   const named: Record<string, string> = {};
   for (const field in stored) named[names.get(field) ?? field] = stored[field]!;
   return named;

@@ -121,8 +121,7 @@ export class Configuration implements ConfigurationStore {
     }
     const { wanted, done } = this.#next;
     for (const kind of kinds) {
-      const known = wanted.get(kind) ?? new Set();
-      wanted.set(kind, known);
+      const known = wanted.getOrInsertComputed(kind, () => new Set());
       for (const name of names) known.add(name);
     }
     return done;

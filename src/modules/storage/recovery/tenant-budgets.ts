@@ -26,10 +26,9 @@ export function restoringTenants(
     const { restoreTenantUsage } =
       require('../../../core/policies/budgets/restore-tenant.js') as typeof import('../../../core/policies/budgets/restore-tenant.js');
     const { name } = tenant;
-    const done =
-      running.get(name) ?? restoreTenantUsage(stores, tenant, clock.now(), runId).finally(() => running.delete(name));
-    running.set(name, done);
-    return done;
+    return running.getOrInsertComputed(name, () =>
+      restoreTenantUsage(stores, tenant, clock.now(), runId).finally(() => running.delete(name)),
+    );
   };
 
   const findRestored = async (id: string): Promise<StoredBudget> => {

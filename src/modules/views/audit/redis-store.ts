@@ -99,8 +99,7 @@ export class RedisAuditStore implements AuditStore {
   async #hasDependent(id: string, dependency: string): Promise<boolean> {
     const { run, key } = splitTaskId(id);
     const list = this.#keys.dependents(joinTaskId(run, dependency));
-    const known = this.#lists.get(list) ?? new Memoized(() => this.#readList(list));
-    this.#lists.set(list, known);
+    const known = this.#lists.getOrInsertComputed(list, () => new Memoized(() => this.#readList(list)));
     return (await known.get()).has(key);
   }
 

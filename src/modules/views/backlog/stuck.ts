@@ -100,10 +100,9 @@ function withoutIncluded(needs: readonly Need[], work: Work): Need[] {
   const counted = new Map<string, Set<Wait>>();
   const isNew = (need: Need): boolean => {
     if (need.command !== cancelCommand(need.filter!)) return true;
-    const known = counted.get(need.kind) ?? new Set();
+    const known = counted.getOrInsertComputed(need.kind, () => new Set());
     const size = known.size;
     for (const wait of selectedBy(need.filter!, work)) known.add(wait);
-    counted.set(need.kind, known);
     return known.size > size;
   };
   return needs.toSorted((a, b) => b.count - a.count).filter(isNew);

@@ -44,8 +44,7 @@ export function waitsOf(situation: Situation): Wait[] {
   const causes = new Map<string, WaitCause>();
   const takeRoom = roomAtLimits(situation.limited);
   return backlog.groups.map((group) => {
-    const cause = causes.get(group.route) ?? causeOf(group, situation);
-    causes.set(group.route, cause);
+    const cause = causes.getOrInsertComputed(group.route, () => causeOf(group, situation));
     const queued = isReady(group) ? group.count : group.kind === 'limited' ? takeRoom(group) : 0;
     return {
       ...group,

@@ -58,8 +58,7 @@ export class GraphNodes {
   #begin(step: StepRecord, run: string, at: number): void {
     // The graph has resumed.
     if (this.#open.get(step)?.runs.has(run)) this.#close(step, step.pause?.at ?? at);
-    const open = this.#open.get(step) ?? { runs: new Map() };
-    this.#open.set(step, open);
+    const open = this.#open.getOrInsertComputed(step, () => ({ runs: new Map() }));
     open.runs.set(run, true);
     this.#names.set(run.slice(run.lastIndexOf(':') + 1), step.name);
     if (run.includes('|')) step.within = stepOf(run.slice(0, run.lastIndexOf('|')));

@@ -127,10 +127,9 @@ export class StepLog {
   }
 
   #named(name: string, kind: StepRecord['kind']): StepRecord {
-    const step = this.steps.get(name) ?? newStep(name, kind);
+    const step = this.steps.getOrInsertComputed(name, () => newStep(name, kind));
     step.kind = kind;
     step.isUndone = false;
-    this.steps.set(name, step);
     return step;
   }
 }

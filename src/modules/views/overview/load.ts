@@ -11,9 +11,7 @@ export async function readLoad(stores: OverviewStores): Promise<FleetLoad> {
   const total = { queued: 0, busy: 0, slots: 0 };
   const capabilities = new Map<string, typeof total>();
   const of = (capability: string): typeof total => {
-    const load = capabilities.get(capability) ?? { queued: 0, busy: 0, slots: 0 };
-    capabilities.set(capability, load);
-    return load;
+    return capabilities.getOrInsert(capability, { queued: 0, busy: 0, slots: 0 });
   };
   const online = agents.filter(({ status }) => status !== 'offline');
   for (const agent of online) {

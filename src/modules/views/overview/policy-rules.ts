@@ -121,10 +121,9 @@ export function policyProblems(settings: PolicySettings): ServerProblem[] {
       const isOperators = operator?.definition[key] === value || queue.policy == null;
       const source = { name: String(isOperators ? queue.operator_policy : queue.policy), isOperators };
       const text = `the ${isOperators ? 'operator ' : ''}policy '${source.name}', which sets ${key} to ${value}`;
-      const group = harmed.get(text) ?? { source, names: [], losesWork: false };
+      const group = harmed.getOrInsert(text, { source, names: [], losesWork: false });
       group.names.push(`'${queue.name}'`);
       group.losesWork ||= drops(definition, queue.arguments);
-      harmed.set(text, group);
     }
     return Array.from(harmed, ([text, { source, names, losesWork }]) => ({
       check: 'policy',

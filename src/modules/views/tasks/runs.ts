@@ -38,8 +38,7 @@ export function summaryOf(counts: readonly TaskCount[]): Omit<RunSummary, 'run'>
   const capabilities = new Map<string, { capability: string; tasks: number; states: States }>();
   for (const { capability, status, tasks } of counts) {
     states[status] = (states[status] ?? 0) + tasks;
-    const of = capabilities.get(capability) ?? { capability, tasks: 0, states: {} };
-    capabilities.set(capability, of);
+    const of = capabilities.getOrInsert(capability, { capability, tasks: 0, states: {} });
     of.tasks += tasks;
     of.states[status] = tasks;
   }

@@ -58,9 +58,8 @@ export interface WaitlistTotals {
 export function totalsByCap(waitlists: ReadonlyMap<string, number>): Map<string, WaitlistTotals> {
   const byCap = new Map<string, WaitlistTotals>();
   for (const [list, size] of waitlists) {
-    const totals = byCap.get(capOf(list)) ?? { tasks: 0, runs: 0 };
+    const totals = byCap.getOrInsert(capOf(list), { tasks: 0, runs: 0 });
     totals[hasRuns(list) ? 'runs' : 'tasks'] += size;
-    byCap.set(capOf(list), totals);
   }
   return byCap;
 }

@@ -32,12 +32,11 @@ export class NestedEffects {
       const key = keyOf(name);
       if (key === undefined || within === undefined || error !== undefined) continue;
       if (progress.steps.has(within) || !progress.isOfApplication(within)) continue;
-      const step: Unfinished = this.#unfinished.get(within) ?? {
+      const step: Unfinished = this.#unfinished.getOrInsertComputed(within, () => ({
         recorded: new Map(),
         unreached: new Map(),
         delayed: [],
-      };
-      this.#unfinished.set(within, step);
+      }));
       step.recorded.set(key, name);
       if (instance !== ownInstance) step.unreached.set(key, name);
     }

@@ -39,8 +39,7 @@ export class Messages {
       return;
     }
     this.#posted.set(message.number, message);
-    const unread = this.#unread.get(message.topic) ?? new Map();
-    this.#unread.set(message.topic, unread.set(message.number, message));
+    this.#unread.getOrInsertComputed(message.topic, () => new Map()).set(message.number, message);
   }
 
   addAnswer(answer: Numbered<AnswerEntry>): void {
