@@ -4,6 +4,7 @@
 import { Memoized } from '../base/async/memoized.js';
 import { reportFailure } from '../base/async/service.js';
 import { waitForAll } from '../base/async/wait-for-all.js';
+import { within } from '../base/async/within.js';
 import type { Bus, OutgoingMessage } from '../base/bus/port.js';
 import { Closed } from '../base/errors/errors.js';
 import type { Middleware } from '../base/middleware.js';
@@ -407,13 +408,8 @@ export abstract class CoreInstance {
     this.listeners.close();
     this.losses.close();
     await this.offerWatch?.stop();
-    await new Promise<void>((resolve) => {
-      const cancel = this.ports.clock.after(FLUSH_MS, resolve);
-      void Promise.all([this.dispatcher.flushed(), this.taskQueues.stop(), this.topics.flushed()]).then(() => {
-        cancel();
-        resolve();
-      });
-    });
+    const flushed = Promise.all([this.dispatcher.flushed(), this.taskQueues.stop(), this.topics.flushed()]);
+    await within(this.ports.clock, FLUSH_MS, flushed);
     const error = Closed(`Instance '${this.id}'`);
     this.#end.abort(error);
     this.dispatcher.stop();

@@ -73,11 +73,9 @@ export class RunningAgent {
   /** Counts the pause and drain notifications received. */
   #changes = 0;
   #ending: 'stopped' | 'replaced' = 'stopped';
-  #end: (how: 'stopped' | 'replaced') => void = () => undefined;
+  readonly #end = Promise.withResolvers<'stopped' | 'replaced'>();
   /** Resolves once the agent has left permanently. 'replaced': another process joined under the same id. */
-  readonly ended = new Promise<'stopped' | 'replaced'>((resolve) => {
-    this.#end = resolve;
-  });
+  readonly ended = this.#end.promise;
 
   private constructor(
     id: string,
@@ -395,16 +393,10 @@ export class RunningAgent {
     await Promise.all([this.#settled(ms), this.#responder.handlers.idle(this.#instance.ports.clock, ms)]);
   }
 
-  #settled(ms: number): Promise<void> {
+  async #settled(ms: number): Promise<void> {
     const { clock } = this.#instance.ports;
     const deadline = clock.monotonic() + ms;
-    return new Promise((resolve) => {
-      const poll = (): void => {
-        if (this.#intake.running === 0 || clock.monotonic() >= deadline) resolve();
-        else clock.after(20, poll);
-      };
-      poll();
-    });
+    while (this.#intake.running !== 0 && clock.monotonic() < deadline) await sleep(clock, 20);
   }
 
   /**
@@ -460,7 +452,7 @@ export class RunningAgent {
     await step('close', () => this.#instance.close());
     await step('close connections', () => this.#closePorts());
     this.#offSignals();
-    this.#end(this.#ending);
+    this.#end.resolve(this.#ending);
   }
 }
 

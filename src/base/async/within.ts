@@ -1,5 +1,6 @@
 // Waits with a timeout, for responses that may never come.
 import type { Clock } from '../time/clock.js';
+import { onAbort } from './on-abort.js';
 
 /** Resolves when `promise` settles, either way, or after `ms`. Clears its timer, which would keep the process alive. */
 export function within(clock: Clock, ms: number, promise: Promise<unknown>): Promise<void> {
@@ -23,5 +24,17 @@ export function unlessLate<T, Late>(
   return new Promise((resolve, reject) => {
     const cancel = clock.after(ms, () => resolve(onLate()));
     promise.finally(cancel).then(resolve, reject);
+  });
+}
+
+/** Resolves after `ms`, or as soon as `signal` aborts. */
+export function pause(clock: Clock, ms: number, signal: AbortSignal | undefined): Promise<void> {
+  if (signal?.aborted) return Promise.resolve();
+  return new Promise((resolve) => {
+    const end = (): void => {
+      for (const cancel of cancels) cancel();
+      resolve();
+    };
+    const cancels = [clock.after(ms, end), onAbort(signal, end)];
   });
 }

@@ -3,7 +3,7 @@
 
 import type { Channel, ChannelModel, ConfirmChannel } from 'amqplib';
 import { exponentialMs } from '../async/backoff.js';
-import { within } from '../async/within.js';
+import { unlessLate, within } from '../async/within.js';
 import { BrokerRefused, BrokerUnavailable, Closed, InvalidConfig } from '../errors/errors.js';
 import { MusterError } from '../errors/muster-error.js';
 import { isBrokerFault, isBrokerLimit } from '../net/broker-reasons.js';
@@ -155,12 +155,9 @@ export class Connection {
 
   /** Limits the wait for a response. The broker sends none while a majority of its nodes is down. */
   rpc<T>(what: string, response: Promise<T>, timeoutMs = RPC_TIMEOUT_MS): Promise<T> {
-    return new Promise<T>((resolve, reject) => {
-      const cancel = this.#options.clock.after(timeoutMs, () =>
-        reject(BrokerUnavailable(this.where, `no response to ${what} within ${timeoutMs} ms`)),
-      );
-      response.then(resolve, reject).finally(cancel);
-    });
+    return unlessLate(this.#options.clock, timeoutMs, response, () =>
+      Promise.reject(BrokerUnavailable(this.where, `no response to ${what} within ${timeoutMs} ms`)),
+    );
   }
 
   /** Runs `action` once connected, and again if the connection was lost meanwhile. Gives up after 10 s. */
@@ -189,13 +186,7 @@ export class Connection {
     while (this.state === 'connecting') {
       const left = deadline - this.#options.clock.monotonic();
       if (left <= 0) throw this.unavailable();
-      await new Promise<void>((resolve) => {
-        const cancel = this.#options.clock.after(left, resolve);
-        this.#waiting.push(() => {
-          cancel();
-          resolve();
-        });
-      });
+      await within(this.#options.clock, left, new Promise<void>((resolve) => this.#waiting.push(resolve)));
     }
     if (this.state === 'closed') throw Closed('The bus');
   }

@@ -2,11 +2,11 @@
 // position and reads from the store when it falls behind, so slow readers cost no memory and returning readers miss
 // nothing.
 
-import { onAbort } from '../../../base/async/on-abort.js';
 import { RETRY_DELAY_MS } from '../../../base/async/retry-call.js';
 import { reportFailure } from '../../../base/async/service.js';
+import { pause } from '../../../base/async/within.js';
 import { stringBytes } from '../../../base/cache.js';
-import { type Cancel, type Clock, sleep } from '../../../base/time/clock.js';
+import { type Clock, sleep } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
 import type { FeedEntry, FeedGap, FeedPlace, FeedStore } from './store.js';
 
@@ -104,7 +104,8 @@ export class FeedReader {
         if (found === undefined) await this.#more(signal, turn);
         else {
           yield found;
-          await this.#pauseUnlessAborted(everyMs, signal);
+          // The signal aborts when the client changes its filter or disconnects.
+          await pause(this.#deps.clock, everyMs, signal);
         }
       }
     } finally {
@@ -226,16 +227,6 @@ export class FeedReader {
 
   #fail(error: unknown): void {
     reportFailure(this.#deps.emitter, 'feed reader', error);
-  }
-
-  /** Returns early when the signal aborts, because the client changed its filter or disconnected. */
-  async #pauseUnlessAborted(ms: number, signal: AbortSignal): Promise<void> {
-    const ends: Cancel[] = [];
-    await new Promise<void>((resolve) => {
-      ends.push(this.#deps.clock.after(ms, resolve));
-      ends.push(onAbort(signal, () => resolve()));
-    });
-    for (const end of ends) end();
   }
 
   #pause(): Promise<void> {

@@ -1,6 +1,7 @@
 // The event feed in Redis: a stream whose ids are '<seq>-<ms>', assigned by append.lua.
 
 import type { Redis } from 'ioredis';
+import { deferred } from '../../../base/async/deferred.js';
 import { Memoized } from '../../../base/async/memoized.js';
 import { readAll } from '../../../base/redis/commands.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
@@ -62,10 +63,7 @@ export class RedisFeedStore implements FeedStore {
 
   async wait(after: string, signal: AbortSignal): Promise<void> {
     if (signal.aborted) return;
-    let aborted = (): void => undefined;
-    const abort = new Promise<void>((resolve) => {
-      aborted = resolve;
-    });
+    const { promise: abort, resolve: aborted } = deferred();
     signal.addEventListener('abort', aborted);
     try {
       await Promise.race([this.#waitHere(after), abort]);

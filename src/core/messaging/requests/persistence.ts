@@ -1,8 +1,8 @@
 // Repeats a request whose caller has asked to wait for a free agent, or to retry failures.
 //
 // Invariant: without `retry`, a request is sent again only if no agent has started it.
-import { onAbort } from '../../../base/async/on-abort.js';
 import { backoffMs, DEFAULT_RETRY } from '../../../base/async/retry.js';
+import { pause } from '../../../base/async/within.js';
 import { type ErrorRecord, isNamedIn, propertyOf } from '../../../base/errors/record.js';
 import type { Clock, Names, Random } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
@@ -56,7 +56,10 @@ export async function persist(
       attempt += 1;
     }
     if (left() - pauseMs < LAST_ROUND_MS) return failed ?? outcome;
-    if (pauseMs > 0) await pause(clock, pauseMs, signal);
+    if (pauseMs > 0) {
+      await pause(clock, pauseMs, signal);
+      signal?.throwIfAborted();
+    }
   }
 }
 
@@ -75,18 +78,4 @@ function retryAfterMs(
   const isRetryable = typeof retryable === 'boolean' ? retryable : !isNamedIn(PERMANENT, error);
   if (!isRetryable && !isNamedIn(retry_on, error)) return undefined;
   return typeof afterMs === 'number' ? afterMs : 0;
-}
-
-/** Rejects with the signal's reason. */
-function pause(clock: Clock, ms: number, signal: AbortSignal | undefined): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const cancel = clock.after(ms, () => {
-      off();
-      resolve();
-    });
-    const off = onAbort(signal, (reason) => {
-      cancel();
-      reject(reason);
-    });
-  });
 }

@@ -3,11 +3,10 @@
 // A failed event waits in the delay ladder, so that it blocks no other. With a concurrency of 1 it waits here instead,
 // and only one subscriber of the fleet is active, which keeps the order.
 
-import { onAbort } from '../../../base/async/on-abort.js';
 import { RunningHandlers } from '../../../base/async/running-handlers.js';
 import { inBackground, type Loop, repeat, reportFailure } from '../../../base/async/service.js';
 import { Turns } from '../../../base/async/turns.js';
-import { within } from '../../../base/async/within.js';
+import { pause, within } from '../../../base/async/within.js';
 import type { Delivery, Subscription, Topology } from '../../../base/bus/port.js';
 import { returnsOf } from '../../../base/bus/returns.js';
 import { Closed } from '../../../base/errors/errors.js';
@@ -253,14 +252,7 @@ export class DurableSubscriber implements Listener {
 
   /** Ends early when the subscriber stops. */
   #pause(ms: number): Promise<void> {
-    if (this.#isStopping) return Promise.resolve();
-    return new Promise((resolve) => {
-      const end = (): void => {
-        for (const cancel of cancels) cancel();
-        resolve();
-      };
-      const cancels = [this.#instance.ports.clock.after(ms, end), onAbort(this.#stopping.signal, end)];
-    });
+    return pause(this.#instance.ports.clock, ms, this.#stopping.signal);
   }
 
   stop(): Promise<void> {

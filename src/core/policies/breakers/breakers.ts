@@ -3,6 +3,7 @@
 // applied locally.
 
 import { reportFailure } from '../../../base/async/service.js';
+import { within } from '../../../base/async/within.js';
 import { TimedOut } from '../../../base/errors/errors.js';
 import type { BreakerRules } from '../../../base/process/config.js';
 import type { Cancel, Clock, Random } from '../../../base/time/clock.js';
@@ -90,13 +91,7 @@ export class Breakers {
 
   /** Loads the open breakers and subscribes to changes. Waits at most a second, then continues with local state. */
   start(): Promise<void> {
-    this.#starting ??= new Promise((resolve) => {
-      const cancel = this.#deps.clock.after(START_MS, resolve);
-      void this.#follow().then(() => {
-        cancel();
-        resolve();
-      });
-    });
+    this.#starting ??= within(this.#deps.clock, START_MS, this.#follow());
     return this.#starting;
   }
 

@@ -1,6 +1,7 @@
 // Reserves the fleet's single probe and renews the lease until the probe ends. Decides locally while Redis is
 // unavailable.
 
+import { unlessLate } from '../../../base/async/within.js';
 import { TimedOut } from '../../../base/errors/errors.js';
 import type { Cancel, Clock, Random } from '../../../base/time/clock.js';
 import type { KnownBreakers } from './known.js';
@@ -133,11 +134,7 @@ export class Prober {
   }
 
   #withTimeout<T>(answer: Promise<T>): Promise<T> {
-    return new Promise((resolve, reject) => {
-      const cancel = this.#deps.clock.after(STORE_TIMEOUT_MS, () =>
-        reject(TimedOut('The breaker store', STORE_TIMEOUT_MS)),
-      );
-      void answer.then(resolve, reject).finally(cancel);
-    });
+    const late = () => Promise.reject(TimedOut('The breaker store', STORE_TIMEOUT_MS));
+    return unlessLate(this.#deps.clock, STORE_TIMEOUT_MS, answer, late);
   }
 }

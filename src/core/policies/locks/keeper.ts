@@ -4,6 +4,7 @@
 import { Memoized } from '../../../base/async/memoized.js';
 import { onAbort } from '../../../base/async/on-abort.js';
 import { inBackground, type Loop, repeat } from '../../../base/async/service.js';
+import { within } from '../../../base/async/within.js';
 import { Closed } from '../../../base/errors/errors.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import type { Cancel, Clock, Names } from '../../../base/time/clock.js';
@@ -574,15 +575,7 @@ export class LockKeeper {
     tickets.push(...this.#leftovers);
     const { store, instance, clock } = this.#deps;
     // If the release fails or times out, the lease expires anyway.
-    if (tickets.length > 0)
-      await new Promise<void>((resolve) => {
-        const cancel = clock.after(CLOSE_MS, resolve);
-        const done = (): void => {
-          cancel();
-          resolve();
-        };
-        store.release(instance, tickets).then(done, done);
-      });
+    if (tickets.length > 0) await within(clock, CLOSE_MS, store.release(instance, tickets));
     const off = await this.#listening.made?.catch(() => undefined);
     off?.();
   }

@@ -3,6 +3,7 @@
 
 import { AsyncResource } from 'node:async_hooks';
 import { reportFailure } from '../../../base/async/service.js';
+import { within } from '../../../base/async/within.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
 import type { AgentStore } from '../../registry/store.js';
@@ -55,12 +56,7 @@ export class OfferWatch {
   async stop(): Promise<void> {
     if (this.#cancel === undefined) return;
     this.#cancel();
-    let cancel: Cancel | undefined;
-    const late = new Promise<void>((resolve) => {
-      cancel = this.#deps.clock.after(CHECK_MS, resolve);
-    });
-    await Promise.race([this.#check(), late]);
-    cancel?.();
+    await within(this.#deps.clock, CHECK_MS, this.#check());
   }
 
   async #check(): Promise<void> {

@@ -1,6 +1,7 @@
 // When and how an attempt ends: its handler returns, or a timeout, a suspension, a shutdown or the loss of the task
 // aborts it. A handler cannot be killed, so its code may still be running after the end.
 
+import { within } from '../../../base/async/within.js';
 import { TimedOut } from '../../../base/errors/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { toClass, toPriority } from '../../../base/priority.js';
@@ -197,13 +198,7 @@ export class Lifetime {
 
   /** A handler that outlives its attempt keeps its slot for up to LINGER_MS, so that the machine is not overloaded. */
   linger(): Promise<void> {
-    return new Promise((resolve) => {
-      const cancel = this.#clock.after(LINGER_MS, resolve);
-      void this.#handler!.then(() => {
-        cancel();
-        resolve();
-      });
-    });
+    return within(this.#clock, LINGER_MS, this.#handler!);
   }
 
   #abortWith(why: Error): void {

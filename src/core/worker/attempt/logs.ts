@@ -1,8 +1,8 @@
 // Stores the lines of context.log with the task. Logging never waits, and a line that cannot be stored never fails the
 // task.
 import { reportFailure } from '../../../base/async/service.js';
+import { within } from '../../../base/async/within.js';
 import type { HandlerLine, LineKeeper } from '../../../base/telemetry/handler-log.js';
-import type { Cancel } from '../../../base/time/clock.js';
 import type { LogLevel } from '../../data/output/logs/contract.js';
 import { encodeLine, isAtLeast } from '../../data/output/logs/rules.js';
 import { MAX_LOG_LINES } from '../../data/output/rules.js';
@@ -78,12 +78,7 @@ export class AttemptLogs implements LineKeeper {
   flush(): Promise<void> | undefined {
     const { clock } = this.#deps.instance.ports;
     if (this.#appender === undefined) return undefined;
-    const drained = this.#drain(this.#appender);
-    let cancel: Cancel;
-    return new Promise<void>((resolve) => {
-      cancel = clock.after(FLUSH_MS, resolve);
-      void drained.then(resolve);
-    }).then(() => cancel());
+    return within(clock, FLUSH_MS, this.#drain(this.#appender));
   }
 
   async #dropRepeats(): Promise<void> {

@@ -458,15 +458,13 @@ export class TaskRunner {
 
   /** Abandons all attempts, and claims nothing until the returned function is called. */
   leaseLost(): () => void {
-    let restore: () => void = () => undefined;
-    this.#leaseRestored = new Promise((resolve) => {
-      restore = () => {
-        this.#leaseRestored = undefined;
-        resolve();
-      };
-    });
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#leaseRestored = promise;
     this.#abandonAll();
-    return restore;
+    return () => {
+      this.#leaseRestored = undefined;
+      resolve();
+    };
   }
 
   /** Gives all running tasks back because the agent stops. No attempt counts as failed. */

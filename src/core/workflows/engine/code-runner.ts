@@ -1,8 +1,8 @@
 // Runs the code of steps, and retries it by the policy of its step. Retries are recorded, so that they count across
 // attempts and the task can be suspended between them.
 
+import { within } from '../../../base/async/within.js';
 import { propertyOf } from '../../../base/errors/record.js';
-import type { Cancel } from '../../../base/time/clock.js';
 import type { StepRun } from '../../data/output/segments.js';
 import { Interrupted } from '../../queue/task/errors.js';
 import { isFinalState } from '../../queue/task/rules/states.js';
@@ -171,12 +171,8 @@ export class CodeRunner {
 
   /** Waits until the results of running code are stored, so that the next attempt does not repeat it. */
   async drain(): Promise<void> {
-    let cancel: Cancel | undefined;
-    await new Promise<unknown>((resolve) => {
-      if (this.#isOutrun) cancel = this.#deps.host.client.instance.ports.clock.after(OUTRUN_MS, () => resolve(null));
-      void Promise.allSettled(this.running).then(resolve);
-    });
-    cancel?.();
+    const stored = Promise.allSettled(this.running);
+    await (this.#isOutrun ? within(this.#deps.host.client.instance.ports.clock, OUTRUN_MS, stored) : stored);
   }
 
   async #run(

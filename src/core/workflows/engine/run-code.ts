@@ -1,7 +1,7 @@
 // Runs the code of a step, with the retries of its own policy.
 
-import { onAbort } from '../../../base/async/on-abort.js';
 import { advisedMs, backoffMs, DEFAULT_RETRY, type RetryPolicy, rateLimitedMs } from '../../../base/async/retry.js';
+import { pause } from '../../../base/async/within.js';
 import { errorRecord, propertyOf } from '../../../base/errors/record.js';
 import { adviceOf, adviceWithSource, IMPOSED } from '../../../base/errors/retry-advice.js';
 import type { CoreInstance } from '../../instance.js';
@@ -30,16 +30,7 @@ export async function runWithRetries<T>(
       const retry = signal.aborted ? undefined : await planRetry(instance, error, policy, tries);
       if (retry === undefined || signal.aborted) return { attempts, error };
       tries = retry.tries;
-      await new Promise<void>((resolve) => {
-        const cancel = clock.after(retry.delayMs, () => {
-          off();
-          resolve();
-        });
-        const off = onAbort(signal, () => {
-          cancel();
-          resolve();
-        });
-      });
+      await pause(clock, retry.delayMs, signal);
       if (signal.aborted) return { attempts, error };
     }
   }

@@ -140,10 +140,7 @@ export class Suspender {
 
   #lend(): void {
     if (this.#loan !== undefined || this.#isCrowded) return;
-    let end = (): void => undefined;
-    const ended = new Promise<void>((resolve) => {
-      end = resolve;
-    });
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
     const returned = this.#deps.host
       .lend('its steps', () => ended, undefined)
       .catch((error) => {

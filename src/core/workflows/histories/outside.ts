@@ -2,6 +2,7 @@
 // task's end.
 
 import { reportFailure } from '../../../base/async/service.js';
+import { within } from '../../../base/async/within.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { checkJson, encodeResult } from '../../../base/json/encode.js';
 import { partitionOf } from '../../../base/partitions.js';
@@ -106,15 +107,11 @@ export async function sendMessage(
 export function historyRecorder(instance: CoreInstance): HistoryRecorder {
   const { ports } = instance;
   const briefly = (what: string, work: Promise<void>): Promise<void> =>
-    new Promise((resolve) => {
-      const cancel = ports.clock.after(END_MS, resolve);
-      work
-        .catch((error) => reportFailure(instance.emitter, what, error))
-        .finally(() => {
-          cancel();
-          resolve();
-        });
-    });
+    within(
+      ports.clock,
+      END_MS,
+      work.catch((error) => reportFailure(instance.emitter, what, error)),
+    );
   return {
     async answers(id, answers) {
       const entries = answers.map((answer) => JSON.stringify({ kind: 'answer', ...answer } satisfies AnswerEntry));
