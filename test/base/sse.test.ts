@@ -1,7 +1,8 @@
 // The body of a server-sent events response.
 import { once } from 'node:events';
+import { Readable } from 'node:stream';
 import { setImmediate as turn } from 'node:timers/promises';
-import { KEEPALIVE_MS, sseBody, toWebStream } from '../../src/base/net/sse.js';
+import { KEEPALIVE_MS, sseBody } from '../../src/base/net/sse.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';
 
 it('sends keep-alives while the source is silent, and stops the source when the client leaves', async () => {
@@ -12,7 +13,7 @@ it('sends keep-alives while the source is silent, and stops the source when the 
     await once(closed, 'abort');
     hasStopped = true;
   });
-  const reader = new Response(toWebStream(body)).body!.pipeThrough(new TextDecoderStream()).getReader();
+  const reader = Readable.toWeb(body).pipeThrough(new TextDecoderStream()).getReader();
   expect((await reader.read()).value).toBe('first');
   for (let i = 0; i < 10; i++) {
     await turn();
@@ -31,7 +32,7 @@ it('stops pulling for a client that does not read, and disconnects it after a mi
   const body = sseBody(clock, async function* () {
     while (++pulled < 10_000) yield 'x'.repeat(16_384);
   });
-  const reader = toWebStream(body).getReader();
+  const reader = Readable.toWeb(body).getReader();
   await reader.read();
   await turn();
   expect(pulled).toBeLessThan(20);

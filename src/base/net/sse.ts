@@ -70,16 +70,3 @@ export function sseBody(clock: Clock, source: SseSource, { signal, keepAlive = t
   schedule();
   return body;
 }
-
-/** Readable.toWeb() of Node 20 counts chunks against a limit in bytes, so it would buffer most of a stream. */
-export function toWebStream(body: Readable): ReadableStream<Uint8Array> {
-  const chunks = body[Symbol.asyncIterator]();
-  return new ReadableStream({
-    async pull(controller) {
-      const { done, value } = await chunks.next();
-      if (done === true) controller.close();
-      else controller.enqueue(value);
-    },
-    cancel: () => void body.destroy(),
-  });
-}

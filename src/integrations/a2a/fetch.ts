@@ -7,7 +7,7 @@ import { buffer } from 'node:stream/consumers';
 import { failedResponseIn } from '../../base/errors/failed-response.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { type AddressRules, guardedLookup, urlProblem } from '../../base/net/addresses.js';
-import { SSE_TYPE, toWebStream } from '../../base/net/sse.js';
+import { SSE_TYPE } from '../../base/net/sse.js';
 import { isCertificateRefused, whyUnreachable } from '../../base/net/unreachable.js';
 import { systemClock } from '../../base/time/clock.js';
 import type { Credential } from './card.js';
@@ -36,7 +36,7 @@ export async function guardedFetch(options: FetchOptions, target: string, init: 
     const response = await send(options, url, init);
     const { statusCode: status = 0, headers } = response;
     if (status >= 200 && status < 300 && headers['content-type']?.startsWith(SSE_TYPE))
-      return new Response(toWebStream(Readable.from(bounded(host, response))), {
+      return new Response(Readable.toWeb(Readable.from(bounded(host, response))), {
         headers: { 'content-type': SSE_TYPE },
       });
     const body = await buffer(bounded(host, response));

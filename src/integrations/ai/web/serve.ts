@@ -1,8 +1,9 @@
 // Serves the stream of a task to browsers: for the HTTP API, and for a route of the user's own server.
 
+import { Readable } from 'node:stream';
 import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
-import { SSE_TYPE, sseBody, toWebStream, UNBUFFERED } from '../../../base/net/sse.js';
+import { SSE_TYPE, sseBody, UNBUFFERED } from '../../../base/net/sse.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Scope } from '../../../core/access/contract.js';
 import { issueStreamToken } from '../../../core/access/stream-tokens.js';
@@ -98,7 +99,7 @@ export async function streamResponse(
     ...UNBUFFERED,
     ...opened.headers,
   };
-  return new Response(toWebStream(body), { headers });
+  return new Response(Readable.toWeb(body), { headers });
 }
 
 const tokenOptions = z.strictObject({

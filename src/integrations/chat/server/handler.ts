@@ -1,4 +1,6 @@
 // chatHandler(): the one route of a chat, for any server that speaks the Fetch API. See ../protocol.ts.
+
+import { Readable } from 'node:stream';
 import { z } from 'zod';
 import type { Client } from '../../../app/client/client.js';
 import { connectAs } from '../../../app/client/connect.js';
@@ -7,7 +9,7 @@ import { reportFailure } from '../../../base/async/service.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { name as capabilityName } from '../../../base/names.js';
-import { SSE_TYPE, sseBody, toWebStream, UNBUFFERED } from '../../../base/net/sse.js';
+import { SSE_TYPE, sseBody, UNBUFFERED } from '../../../base/net/sse.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Hidden } from '../../ai/web/parts.js';
@@ -160,7 +162,7 @@ function events(visit: Visit, sent: Sent, isCurrent: boolean): Response {
   }
   const cursor = sent.after === undefined ? sent.turn.task : `${sent.turn.task}:${sent.after}`;
   const headers = { 'content-type': SSE_TYPE, ...NOT_CACHED, ...UNBUFFERED, [TURN_HEADER]: cursor };
-  return new Response(toWebStream(sseBody(clock, source, { signal: ending })), { headers });
+  return new Response(Readable.toWeb(sseBody(clock, source, { signal: ending })), { headers });
 }
 
 const empty = (): Response => new Response(null, { status: 204, headers: NOT_CACHED });
