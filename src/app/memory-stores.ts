@@ -9,8 +9,7 @@ import { type Clock, type Random, systemClock, systemNames, systemRandom } from 
 import { count } from '../base/wording.js';
 import { MemoryBlobStore } from '../core/data/blobs/memory-store.js';
 import type { Emitter } from '../core/emitter.js';
-import { RedisFeedStore } from '../core/messaging/events/redis-store.js';
-import type { FeedStore } from '../core/messaging/events/store.js';
+import { FeedStore } from '../core/messaging/events/redis-store.js';
 import { TASK } from '../core/policies/keys.js';
 import type { RetentionPolicy } from '../core/ports/retention/store.js';
 import { taskKeys } from '../core/queue/task/keys.js';
@@ -95,7 +94,7 @@ export class MemoryWorld {
     const settings = { ownPolicy: this.#policy, threadIdleMs: this.#threadIdleMs };
     return {
       stores: { ...commonStores({ redis, subscriber: redis, keys, clock, random, ...settings }), blobStore },
-      feed: new RedisFeedStore(redis, keys, { length: FEED_LENGTH, connect: async () => redis }),
+      feed: new FeedStore(redis, keys, { length: FEED_LENGTH, connect: async () => redis }),
       close: async () => redis.disconnect(),
     };
   }

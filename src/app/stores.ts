@@ -42,7 +42,7 @@ import { InstallationDatabase } from '../modules/storage/recovery/database.js';
 import { RedisRetentionStore } from '../modules/storage/retention/redis-store.js';
 import { DEFAULT_POLICY, following } from '../modules/storage/retention/rules.js';
 import type { GuestStore } from '../modules/tenancy/exposure/redis-store.js';
-import type { TenantData } from '../modules/tenancy/tenants/data/store.js';
+import type { TenantData } from '../modules/tenancy/tenants/data/redis-store.js';
 import type { AuditStore } from '../modules/views/audit/store.js';
 import type { OverviewStore } from '../modules/views/overview/store.js';
 import type { ThroughputStore } from '../modules/views/throughput/redis-store.js';
@@ -154,14 +154,14 @@ export function redisStores(connections: StoreConnections): Stores {
   const database = new InstallationDatabase(redis, keys, postgres, partition);
   const common = commonStores(connections);
   const tenantData = atFirstUse(() => {
-    const { RedisTenantData } =
+    const { TenantData } =
       require('../modules/tenancy/tenants/data/redis-store.js') as typeof import('../modules/tenancy/tenants/data/redis-store.js');
     const options = {
       retention: common.retention,
       hasPostgres: postgres !== undefined,
       journal: journalOf(connections),
     };
-    return new RedisTenantData(redis, keys, options);
+    return new TenantData(redis, keys, options);
   });
   const stores = { ...common, tenantData: [tenantData], database, permissions: redisPermissions(redis, keys) };
   if (postgres === undefined) return { ...stores, tasks: refusingArchived(stores.tasks, redis, keys) };
@@ -294,11 +294,11 @@ export function commonStores(connections: StoreConnections): Stores {
     }),
     ...(postgres && {
       charges: atFirstUse(() => {
-        const { PostgresChargeStore } =
+        const { ChargeStore } =
           require('../core/policies/costs/postgres-store.js') as typeof import('../core/policies/costs/postgres-store.js');
         const { RedisOutbox } =
           require('../core/ledger/redis-outbox.js') as typeof import('../core/ledger/redis-outbox.js');
-        return new PostgresChargeStore(postgres, [new RedisOutbox(redis, keys), ...outboxes]);
+        return new ChargeStore(postgres, [new RedisOutbox(redis, keys), ...outboxes]);
       }),
     }),
     blobIndex: atFirstUse(() => {

@@ -24,7 +24,7 @@ import { currentActor } from './journal/actor.js';
 import { Listeners } from './messaging/events/listeners.js';
 import { Losses } from './messaging/events/losses.js';
 import { EventFeed } from './messaging/events/publish.js';
-import type { FeedStore } from './messaging/events/store.js';
+import type { FeedStore } from './messaging/events/redis-store.js';
 import { TopicPublisher } from './messaging/events/topics.js';
 import { RequestBreakers } from './messaging/requests/breakers.js';
 import { Mailbox } from './messaging/requests/mailbox.js';

@@ -20,7 +20,7 @@ import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import { outsideWork } from '../../core/context/running-work.js';
 import type { Emitter } from '../../core/emitter.js';
-import { RedisFeedStore } from '../../core/messaging/events/redis-store.js';
+import { FeedStore } from '../../core/messaging/events/redis-store.js';
 import { OfferWatch } from '../../core/queue/deliver/unoffered-warnings.js';
 import { policyOf } from '../../modules/storage/retention/rules.js';
 import { refuseLossyServers } from '../../modules/views/overview/lossy-servers.js';
@@ -376,7 +376,7 @@ async function openLivePorts(config: LiveConfig, name: string, observe: (emitter
   });
   const offState = bus.onState((state, why) => emitToAll('bus.state', { role: 'broker', state, why }));
   const keys = keysFor(keyPrefix(redis, prefix));
-  const feed = new RedisFeedStore(redis, keys, {
+  const feed = new FeedStore(redis, keys, {
     length: config.MUSTER_FEED_LENGTH,
     connect: () => redisAs('-feed'),
   });

@@ -1,11 +1,10 @@
 // The kernel's commands, and those with which operators and approvers change a waiting task.
 
 import { ladderAtLeastMs } from '../../base/bus/delay-ladder.js';
-import type { Priority } from '../../base/priority.js';
-import { PRIORITIES, toClass } from '../../base/priority.js';
+import { PRIORITIES, type Priority, toClass } from '../../base/priority.js';
 import type { Journal } from '../journal/store.js';
 import type { BudgetStore } from '../policies/budgets/store.js';
-import type { ChargeStore } from '../policies/costs/store.js';
+import type { ChargeStore } from '../policies/costs/postgres-store.js';
 import { QueueCommands } from '../queue/commands.js';
 import type { QueueCommandsDeps } from '../queue/deps.js';
 import { PriorityFixed, TaskNotFound } from '../queue/task/errors.js';

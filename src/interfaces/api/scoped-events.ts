@@ -2,8 +2,8 @@
 import { Cache } from '../../base/cache.js';
 import type { Clock } from '../../base/time/clock.js';
 import type { Scope } from '../../core/access/contract.js';
+import type { FeedEntry } from '../../core/messaging/events/redis-store.js';
 import { GAP } from '../../core/messaging/events/rules.js';
-import type { FeedEntry } from '../../core/messaging/events/store.js';
 import type { TaskLookup } from '../../core/queue/task/lookup.js';
 import type { TaskListing } from '../../core/tasks/queries/store.js';
 import { isInScope } from '../../core/tasks/scope.js';

@@ -4,7 +4,7 @@ import { redactBody, redactPayload } from '../../../base/telemetry/redact.js';
 import type { Principal } from '../../access/contract.js';
 import { isOnly } from '../../access/rules.js';
 import { CORE_EVENTS } from '../../catalog.js';
-import type { FeedEntry } from '../../messaging/events/store.js';
+import type { FeedEntry } from '../../messaging/events/redis-store.js';
 import type { Detail } from '../../ports/exposure/contract.js';
 import type { StreamEntry } from './contract.js';
 import { BUDGET, isMarker, PIECE, underOf } from './markers.js';

@@ -12,8 +12,8 @@ import { isTopic } from '../../../base/names.js';
 import { type Clock, sleep } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
 import { announceSubscriber, EVENT_NUMBER } from './publish.js';
+import type { FeedStore, NewFeedEvent } from './redis-store.js';
 import { RESERVED_NAMES, sourceOf } from './rules.js';
-import type { FeedStore, NewFeedEvent } from './store.js';
 
 const PREFETCH = 256;
 /** The batching delay on a busy bus. A write per event would take an eighth of an API server's CPU time. */

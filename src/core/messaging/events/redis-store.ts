@@ -1,4 +1,5 @@
-// The event feed in Redis: a stream whose ids are '<seq>-<ms>', assigned by append.lua.
+// The event feed: recent events, numbered consecutively so that a reader can resume. It is a stream whose ids are
+// '<seq>-<ms>', assigned by append.lua.
 
 import type { Redis } from 'ioredis';
 import { deferred } from '../../../base/async/deferred.js';
@@ -8,7 +9,43 @@ import { loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
 import { placeOf, seqOf } from './rules.js';
-import type { FeedEntry, FeedPlace, FeedStore, NewFeedEvent } from './store.js';
+
+/** A stored event. */
+export interface FeedEntry {
+  /** '<seq>-<ms when stored>'. Two different ids with the same seq indicate that the store was rolled back. */
+  readonly id: string;
+  /** Increases by one with each entry. */
+  readonly seq: number;
+  /** The event's name, such as 'task.completed'. */
+  readonly event: string;
+  /** The event as JSON, on one line. */
+  readonly text: string;
+}
+
+export interface NewFeedEvent {
+  readonly event: string;
+  readonly text: string;
+  /** The emitter (see sourceOf() in rules.ts) and its sequence number, used to detect missing events. */
+  readonly source?: string;
+  readonly number?: number;
+  /** Identifies an event without a number. */
+  readonly digest?: string;
+  /** The event may already be stored, in which case it is dropped. */
+  readonly redelivered: boolean;
+}
+
+/** Events that a reader may have missed, from seq `from` to seq `to`. `from` is unknown for the reason 'rewound'. */
+export interface FeedGap {
+  readonly reason: 'trimmed' | 'rewound';
+  readonly from?: number;
+  readonly to: number;
+}
+
+/** A reader's position. `after` is the id of an entry, or a bare seq if that entry does not exist. */
+export interface FeedPlace {
+  readonly after: string;
+  readonly gap?: FeedGap;
+}
 
 const APPEND = loadScript('core/messaging/events', 'append');
 const TRIM = loadScript('core/messaging/events', 'trim');
@@ -17,6 +54,7 @@ const WAIT_MS = 2000;
 /** The largest second part of an id: a position after every entry with that seq. */
 const END = '18446744073709551615';
 
+/** @internal */
 export interface FeedStoreOptions {
   /** About how many entries to keep. */
   readonly length: number;
@@ -24,13 +62,15 @@ export interface FeedStoreOptions {
   readonly connect: () => Promise<Redis>;
 }
 
-export class RedisFeedStore implements FeedStore {
+/** Rejects with STORE_UNAVAILABLE. */
+export class FeedStore {
   readonly #redis: Redis;
   readonly #keys: CoreKeys;
   readonly #options: FeedStoreOptions;
   /** A separate connection, since a blocking read holds it up. */
   readonly #waiting: Memoized<Redis>;
 
+  /** @internal */
   constructor(redis: Redis, keys: CoreKeys, options: FeedStoreOptions) {
     this.#redis = redis;
     this.#keys = keys;
@@ -38,6 +78,7 @@ export class RedisFeedStore implements FeedStore {
     this.#waiting = new Memoized(options.connect);
   }
 
+  /** Appends events in order. Inserts a 'gap' event where a source's numbers skip. */
   async append(events: readonly NewFeedEvent[]): Promise<void> {
     const args = events.flatMap(({ event, text, source, number, digest, redelivered }) => [
       event,
@@ -50,6 +91,10 @@ export class RedisFeedStore implements FeedStore {
     await runScript(this.#redis, APPEND, [this.#keys.prefix, this.#options.length, ...args]);
   }
 
+  /**
+   * The entries after `after`, oldest first. Returns 'lost' if that entry does not exist; call place() then. A bare seq
+   * is not checked.
+   */
   async read(after: string, limit: number): Promise<readonly FeedEntry[] | 'lost'> {
     const isEntry = after.includes('-');
     // Include the entry itself: if it is missing, the stream was replaced and later entries do not follow from it.
@@ -61,6 +106,7 @@ export class RedisFeedStore implements FeedStore {
     return found[0]?.[0] === after ? found.slice(1).map(toEntry) : 'lost';
   }
 
+  /** Resolves when there may be entries after `after`, when the signal aborts, or after about two seconds. */
   async wait(after: string, signal: AbortSignal): Promise<void> {
     if (signal.aborted) return;
     const { promise: abort, resolve: aborted } = deferred();
@@ -80,6 +126,7 @@ export class RedisFeedStore implements FeedStore {
     });
   }
 
+  /** Where a reader continues after an entry's id, a seq alone (0: from the beginning), or 'now' (only new events). */
   async place(seen: string): Promise<FeedPlace> {
     const key = this.#keys.feed;
     const seq = seen === 'now' ? 0 : seqOf(seen);
@@ -97,6 +144,10 @@ export class RedisFeedStore implements FeedStore {
     });
   }
 
+  /**
+   * Deletes the events stored before a time in ms, and resolves to their number. If that includes the newest, a 'gap'
+   * event takes its place. `dryRun`: only counts them.
+   */
   async trim(before: number, dryRun = false): Promise<number> {
     return (await runScript(this.#redis, TRIM, [this.#keys.prefix, before, dryRun ? 1 : 0])) as number;
   }

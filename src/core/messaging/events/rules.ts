@@ -2,7 +2,7 @@
 
 import { splitTaskId } from '../../../base/names.js';
 import { primaryNamesOf } from '../../../base/wire/events.js';
-import type { FeedPlace } from './store.js';
+import type { FeedPlace } from './redis-store.js';
 
 /** An event must match all given fields. */
 export interface FeedFilter {

@@ -1,5 +1,6 @@
 // Restores a budget and the costs of its tree from PostgreSQL, so that a loss of Redis does not refill it.
-import type { ChargeStore } from '../costs/store.js';
+
+import type { ChargeStore } from '../costs/postgres-store.js';
 import type { BudgetStore } from './store.js';
 
 /** A pass misses the charges that arrive during it, and the next pass adds them. */

@@ -1,9 +1,9 @@
 // Debits the budgets that a task shares with all tasks of its root, and of its tenant.
 import { validate } from '../../../base/validation/validate.js';
 import { modelName } from '../costs/contract.js';
+import type { ChargeStore } from '../costs/postgres-store.js';
 import { type ChargeDeps, type ChargeOptions, recordCharge } from '../costs/record.js';
 import { type Charge, correctionsOf, estimateIn, type Spender } from '../costs/rules.js';
-import type { ChargeStore } from '../costs/store.js';
 import { checkUsedUnits } from '../costs/units.js';
 import { type Amounts, amounts } from './contract.js';
 import { tightest } from './rules.js';

@@ -1,4 +1,4 @@
-// The ChargeStore on PostgreSQL: one row per charge, and the latest limits of each budget.
+// The store of charges in PostgreSQL: one row per charge, and the latest limits of each budget.
 import { z } from 'zod';
 import { waitForAll } from '../../../base/async/wait-for-all.js';
 import { partitionOf } from '../../../base/partitions.js';
@@ -10,7 +10,7 @@ import { flusher } from '../../ledger/flusher.js';
 import { type Applied, drainer, type Outbox } from '../../ledger/outbox.js';
 import type { Amounts } from '../budgets/contract.js';
 import { type Charge, type CostRow, DAY_MS, dayOf, ESTIMATED, KEPT_DAYS, stepPath, totalOf } from './rules.js';
-import type { ChargeStore, DayQuery, StoredCharge, TreeRecord } from './store.js';
+import type { DayQuery, StoredCharge, TreeRecord } from './store.js';
 
 const VERSIONS: readonly Version[] = [
   (schema) => `
@@ -74,22 +74,26 @@ const AMOUNTS = `LATERAL (
 const SUMS = `jsonb_object_agg(unit, amount) FILTER (WHERE kind = 'used') AS used,
   jsonb_object_agg(unit, amount) FILTER (WHERE kind = 'saved') AS saved`;
 
-export class PostgresChargeStore implements ChargeStore {
+/** Every charge, and the limits of budgets. They arrive through the outbox. */
+export class ChargeStore {
   readonly #tables: Tables;
   /** By partition. */
   readonly #drainers: readonly (() => Promise<void>)[];
   readonly #flushers: readonly (() => Promise<void>)[];
 
+  /** @internal */
   constructor(postgres: Postgres, outboxes: readonly Outbox[]) {
     this.#tables = postgres.tables(CHARGE_TABLES);
     this.#drainers = outboxes.map((outbox) => drainer(outbox, 'charges', pendingCharge, (all) => this.#insert(all)));
     this.#flushers = this.#drainers.map((drain) => flusher(drain));
   }
 
+  /** Stores what is in the outbox of this root's partition, or of all partitions. */
   async drain(root?: string): Promise<void> {
     await waitForAll(ofPartition(this.#drainers, root).map((drain) => drain()));
   }
 
+  /** The same for a writer: it waits only briefly, and never rejects. */
   async flush(root?: string): Promise<void> {
     await Promise.all(ofPartition(this.#flushers, root).map((flush) => flush()));
   }
@@ -124,6 +128,7 @@ export class PostgresChargeStore implements ChargeStore {
     );
   }
 
+  /** The stored charges of a day that match the query, summed by its grouping. The rows have no other dimension. */
   async ofDay(day: string, { by, labels, tenant }: DayQuery): Promise<readonly CostRow[]> {
     const where = new Conditions();
     where.add(`day = ${where.parameter(day)}`);
@@ -148,6 +153,10 @@ export class PostgresChargeStore implements ChargeStore {
     }));
   }
 
+  /**
+   * Drains first. `since`: when the root was submitted, in ms on the Redis clock, because an expired root may have had
+   * the same id. Default: when its budget was opened.
+   */
   async record(root: string, since?: number): Promise<TreeRecord | undefined> {
     await this.drain(root);
     const { schema } = this.#tables;
@@ -177,11 +186,13 @@ export class PostgresChargeStore implements ChargeStore {
     return { fields, charges };
   }
 
+  /** Those of the roots whose budgets have been charged, raised or refused. */
   async budgeted(roots: readonly string[]): Promise<readonly string[]> {
     const text = `SELECT root FROM ${this.#tables.schema}.budgets WHERE root = ANY($1)`;
     return (await this.#tables.query<{ root: string }>(text, [roots])).map(({ root }) => root);
   }
 
+  /** The stored charges of a tenant, in pages, oldest day first. */
   async *ofTenant(tenant: string): AsyncGenerator<readonly StoredCharge[]> {
     for (let last = { day: '-infinity', root: '', id: '' }; ;) {
       const rows = await this.#tables.query<{ charge: StoredCharge }>(
@@ -202,10 +213,12 @@ export class PostgresChargeStore implements ChargeStore {
     );
   }
 
+  /** Deletes the stored limits of a root's budget. */
   async forgetBudget(root: string): Promise<void> {
     await this.#tables.query(`DELETE FROM ${this.#tables.schema}.budgets WHERE root = $1`, [root]);
   }
 
+  /** Deletes some charges that are older than KEPT_DAYS. true: more may remain. */
   async expire(now: number): Promise<boolean> {
     const { schema } = this.#tables;
     const remove = async (table: string, condition: string): Promise<boolean> => {

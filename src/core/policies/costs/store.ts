@@ -46,29 +46,5 @@ export interface TreeRecord {
   readonly charges: readonly Charge[];
 }
 
-/** Every charge, and the limits of budgets. They arrive through the outbox. */
-export interface ChargeStore {
-  /** Stores what is in the outbox of this root's partition, or of all partitions. */
-  drain(root?: string): Promise<void>;
-  /** The same for a writer: it waits only briefly, and never rejects. */
-  flush(root?: string): Promise<void>;
-  /** The stored charges of a day that match the query, summed by its grouping. The rows have no other dimension. */
-  ofDay(day: string, query: DayQuery): Promise<readonly CostRow[]>;
-  /**
-   * Drains first. `since`: when the root was submitted, in ms on the Redis clock, because an expired root may have had
-   * the same id. Default: when its budget was opened.
-   */
-  record(root: string, since?: number): Promise<TreeRecord | undefined>;
-  /** Those of the roots whose budgets have been charged, raised or refused. */
-  budgeted(roots: readonly string[]): Promise<readonly string[]>;
-  /** The stored charges of a tenant, in pages, oldest day first. */
-  ofTenant(tenant: string): AsyncIterable<readonly StoredCharge[]>;
-  delete(charges: readonly StoredCharge[]): Promise<void>;
-  /** Deletes the stored limits of a root's budget. */
-  forgetBudget(root: string): Promise<void>;
-  /** Deletes some charges that are older than KEPT_DAYS. true: more may remain. */
-  expire(now: number): Promise<boolean>;
-}
-
 /** A row of the table of charges, by the names of its columns. */
 export type StoredCharge = { readonly root: string; readonly id: string; readonly day: string };

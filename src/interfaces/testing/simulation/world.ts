@@ -4,7 +4,7 @@ import { MemoryWorld } from '../../../app/memory-stores.js';
 import type { Stores } from '../../../app/stores.js';
 import { malformedQueue } from '../../../base/bus/topology.js';
 import type { Random } from '../../../base/time/clock.js';
-import type { FeedStore } from '../../../core/messaging/events/store.js';
+import type { FeedStore } from '../../../core/messaging/events/redis-store.js';
 import { SCHEDULE } from '../../../core/schedules/keys.js';
 import { StoredData } from '../stored-data.js';
 import type { Entry, History } from './history.js';

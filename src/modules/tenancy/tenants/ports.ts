@@ -24,7 +24,7 @@ import type { OverviewStore } from '../../views/overview/store.js';
 import type { throughputKeys } from '../../views/throughput/keys.js';
 import type { ThroughputStore } from '../../views/throughput/redis-store.js';
 import type { erasureKeys } from './data/keys.js';
-import type { TenantData } from './data/store.js';
+import type { TenantData } from './data/redis-store.js';
 
 export interface TenantStores extends CoreStores {
   readonly tenantData?: readonly TenantData[];

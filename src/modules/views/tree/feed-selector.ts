@@ -1,6 +1,7 @@
 // Applies a reader's filter, including its tree, to entries of the event feed.
+
+import type { FeedEntry } from '../../../core/messaging/events/redis-store.js';
 import { type FeedFilter, GAP, matchesFilter } from '../../../core/messaging/events/rules.js';
-import type { FeedEntry } from '../../../core/messaging/events/store.js';
 import { TreeFilter, type TreeFilterDeps } from '../../../core/tasks/tree-filter.js';
 
 export interface TreeFeedFilter extends FeedFilter {

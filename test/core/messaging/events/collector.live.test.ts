@@ -3,9 +3,10 @@
 import type { Channel } from 'amqplib';
 import { exchangeName } from '../../../../src/base/bus/topology.js';
 import { StoreUnavailable } from '../../../../src/base/errors/errors.js';
+import { overlay } from '../../../../src/base/overlay.js';
 import { FeedCollector } from '../../../../src/core/messaging/events/collector.js';
 import { EVENT_NUMBER } from '../../../../src/core/messaging/events/publish.js';
-import type { FeedStore } from '../../../../src/core/messaging/events/store.js';
+import type { FeedStore } from '../../../../src/core/messaging/events/redis-store.js';
 import { FIRST_NUMBER } from '../../../../src/core/messaging/events/topics.js';
 import { eventually } from '../../../support/eventually.js';
 import { type World, world } from '../../../support/world.js';
@@ -66,14 +67,15 @@ it("publishers cannot forge the feed's own events", async () => {
 
 it("stores an event once when the store's response is lost", async () => {
   let lost = 0;
-  await collect((feed) => ({
-    ...feed,
-    async append(events) {
-      await feed.append(events);
-      lost += 1;
-      if (lost <= 2) throw StoreUnavailable('the answer was lost');
-    },
-  }));
+  await collect((feed) =>
+    overlay(feed, {
+      async append(events) {
+        await feed.append(events);
+        lost += 1;
+        if (lost <= 2) throw StoreUnavailable('the answer was lost');
+      },
+    }),
+  );
   announce('my.stranger', { n: 1 });
   await w.client.publish('my.own', null);
   await eventually(

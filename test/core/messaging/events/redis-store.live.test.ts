@@ -1,8 +1,7 @@
 // Runs the FeedStore contract tests on Redis.
 
 import fc from 'fast-check';
-import { RedisFeedStore } from '../../../../src/core/messaging/events/redis-store.js';
-import type { FeedEntry, FeedStore } from '../../../../src/core/messaging/events/store.js';
+import { type FeedEntry, FeedStore } from '../../../../src/core/messaging/events/redis-store.js';
 import { embeddedRedis } from '../../../support/embedded.js';
 import { eventually } from '../../../support/eventually.js';
 import { isRealRedis, openStoreRedis } from '../../../support/store-server.js';
@@ -14,7 +13,7 @@ jest.setTimeout(120_000);
 testFeedStore(async (length) => {
   const redis = await openStoreRedis('feed-test');
   const keys = testKeys();
-  const feed = new RedisFeedStore(redis, keys, {
+  const feed = new FeedStore(redis, keys, {
     length,
     connect: () => openStoreRedis('feed-test-waiting'),
   });
@@ -48,9 +47,9 @@ if (isRealRedis())
       await fc.assert(
         fc.property(fc.array(event, { maxLength: 60 }), async (events) => {
           const keys = testKeys();
-          const live = new RedisFeedStore(redis, keys, { length: 1000, connect: async () => redis });
+          const live = new FeedStore(redis, keys, { length: 1000, connect: async () => redis });
           const embedded = embeddedRedis();
-          const memory = new RedisFeedStore(embedded, keys, { length: 1000, connect: async () => embedded });
+          const memory = new FeedStore(embedded, keys, { length: 1000, connect: async () => embedded });
           const told = events.map((one, i) => ({ ...one, event: 'my.event', text: `{"i":${i}}`, source: 'u a' }));
           await Promise.all([live.append(told), memory.append(told)]);
           const texts = async (feed: FeedStore) =>

@@ -1,6 +1,6 @@
 // Contract tests for every FeedStore: gapless sequence numbers, no duplicates, reported losses, and a cursor from which
 // a reader can resume.
-import type { FeedEntry, FeedStore, NewFeedEvent } from '../../../../src/core/messaging/events/store.js';
+import type { FeedEntry, FeedStore, NewFeedEvent } from '../../../../src/core/messaging/events/redis-store.js';
 
 export interface FeedWorld {
   /** Retains exactly this many entries. */

@@ -5,7 +5,7 @@ import type { Emitter } from '../../../emitter.js';
 import type { ReadyTask } from '../../../queue/task/store-types.js';
 import type { TaskWaitStore } from '../../../queue/waits/store.js';
 import type { StoredAnswer } from '../../../tasks/rules/approvals.js';
-import type { ChargeStore } from '../../costs/store.js';
+import type { ChargeStore } from '../../costs/postgres-store.js';
 import type { Amounts } from '../contract.js';
 import { budgetTarget } from '../rules.js';
 import type { BudgetStore } from '../store.js';

@@ -5,7 +5,7 @@ import { errorMessage } from '../../../../base/errors/record.js';
 import { ERASE_ACTION } from '../../../../core/journal/chain.js';
 import type { TenantHost } from '../ports.js';
 import { type Erasure, noCounts, type Problem } from './contract.js';
-import type { TenantData } from './store.js';
+import type { TenantData } from './redis-store.js';
 import { dataOf, type Visitor } from './visit.js';
 import { walkTenant } from './walk.js';
 

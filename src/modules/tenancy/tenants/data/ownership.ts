@@ -7,7 +7,8 @@ import { NOTIFY_CAPABILITY } from '../../../../core/ports/reserved-names.js';
 import type { TaskLookup } from '../../../../core/queue/task/lookup.js';
 import type { TaskListing } from '../../../../core/tasks/queries/store.js';
 import { type NotifiedItem, sealedNotification } from '../../../automation/notifications/contract.js';
-import type { Conversation, Fields, TenantData } from './store.js';
+import type { TenantData } from './redis-store.js';
+import type { Conversation, Fields } from './store.js';
 
 type Tasks = TaskListing & TaskLookup;
 

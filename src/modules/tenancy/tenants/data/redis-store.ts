@@ -1,4 +1,4 @@
-// TenantData on Redis.
+// Finds and deletes a tenant's data where the other stores offer no way to.
 
 import type { Redis } from 'ioredis';
 import { inBatches } from '../../../../base/in-batches.js';
@@ -22,7 +22,7 @@ import type { Erasure } from './contract.js';
 import { costsIn, treeCosts } from './redis-costs.js';
 import { Keyspace, PAGE } from './redis-keyspace.js';
 import { rewriteStream } from './rewrite-stream.js';
-import type { Conversation, Fields, Found, TenantData } from './store.js';
+import type { Conversation, Fields, Found, PartitionData } from './store.js';
 import { selected } from './visit.js';
 
 const ERASE = loadScript('core/tasks/recovery', 'erase');
@@ -35,10 +35,12 @@ export interface TenantDataOptions {
   readonly journal: Chain;
 }
 
-export class RedisTenantData implements TenantData {
+/** The first partition also has everything that belongs to no task. */
+export class TenantData implements PartitionData {
   readonly #space: Keyspace;
   readonly #options: TenantDataOptions;
 
+  /** @internal */
   constructor(redis: Redis, keys: TenantKeys, options: TenantDataOptions) {
     this.#space = new Keyspace(redis, keys);
     this.#options = options;
@@ -126,17 +128,20 @@ export class RedisTenantData implements TenantData {
       done += (await this.#space.run(script, [...args, ...ids.slice(done, done + PAGE)])) as number;
   }
 
+  /** Whether a process with PostgreSQL has stored something there. */
   async hasUsedPostgres(): Promise<boolean> {
     const { journalHead, archived } = this.#space.keys;
     const marks = [this.#space.read('HEXISTS', journalHead, 'copied'), this.#space.read('HEXISTS', archived, '#used')];
     return (await Promise.all(marks)).includes(1);
   }
 
+  /** The capabilities that have queues. */
   async capabilities(): Promise<string[]> {
     const names = await this.#space.read<string[]>('ZRANGE', this.#space.keys.queues, 0, -1);
     return names.filter((name) => !name.startsWith('inbox:'));
   }
 
+  /** The keys of the blobs of a tree or a workflow history. */
   async blobs(root: string): Promise<string[]> {
     const blobs = new Set<string>();
     for await (const page of this.#space.members(this.#space.keys.blobs(root))) for (const key of page) blobs.add(key);
@@ -148,7 +153,8 @@ export class RedisTenantData implements TenantData {
     return scanMembers(redis, { thread: keys.threadTimes, vote: keys.voteTimes, session: keys.sessions }[kind]);
   }
 
-  async originOf(kind: Conversation, id: string): ReturnType<TenantData['originOf']> {
+  /** The tenant that opened it, and the task that it is about. */
+  async originOf(kind: Conversation, id: string): Promise<{ readonly tenant?: string; readonly task?: string }> {
     const fields = { thread: [THREAD.tenant, THREAD.task], vote: [VOTE.tenant], session: [SESSION.tenant] }[kind];
     const [tenant, task] = await this.#fieldsOf(kind, id, fields);
     return { ...(tenant && { tenant }), ...(task && { task }) };
@@ -207,6 +213,7 @@ export class RedisTenantData implements TenantData {
     ];
   }
 
+  /** Also the answers that version 0.1 cached without naming their tenant; these have no lines. */
   async *answers(tenant: string): AsyncGenerator<Found> {
     const space = this.#space;
     const { keys, redis } = space;
@@ -226,6 +233,7 @@ export class RedisTenantData implements TenantData {
       }
   }
 
+  /** The entries of a trigger's log that `owns` accepts. */
   async deliveries(trigger: string, owns: (entry: Fields) => Promise<boolean>): Promise<Found> {
     const log = this.#space.keys.triggerLog(trigger, 'deliveries');
     const entries = await this.#space.read<string[]>('LRANGE', log, 0, -1);
@@ -244,6 +252,7 @@ export class RedisTenantData implements TenantData {
     };
   }
 
+  /** The series of charts that are about a label, each with whether it has counted only this tenant's work. */
   async labelSeries(tenant: string): Promise<Map<string, boolean>> {
     const found = new Map<string, boolean>();
     for await (const { series, sums } of this.#chartFields())
@@ -277,6 +286,7 @@ export class RedisTenantData implements TenantData {
     ]);
   }
 
+  /** Removes the data of the events that `owns` accepts. Their names, times and positions in the feed remain. */
   eraseEvents(owns: (event: Fields) => Promise<boolean>): Promise<void> {
     const { redis, keys } = this.#space;
     return rewriteStream(redis, keys, keys.feed, async (_, fields) => {
@@ -289,6 +299,7 @@ export class RedisTenantData implements TenantData {
     });
   }
 
+  /** Removes the reasons and details of the decisions that `owns` accepts, from every copy of the journal. */
   async eraseDecisions(tenant: string, owns: (entry: JournalEntry) => Promise<boolean>): Promise<void> {
     const { redis, keys } = this.#space;
     // PostgreSQL first: it recognizes an entry of the stream whether or not that is erased.

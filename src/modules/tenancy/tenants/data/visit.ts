@@ -7,7 +7,8 @@ import type { PageFilter } from '../../../../core/tasks/queries/store.js';
 import type { TenantHost } from '../ports.js';
 import type { Kind, Problem } from './contract.js';
 import type { Ownership } from './ownership.js';
-import type { Found, PartitionData, TenantData } from './store.js';
+import type { TenantData } from './redis-store.js';
+import type { Found, PartitionData } from './store.js';
 
 export interface Visitor {
   readonly purpose: 'count' | 'export' | 'erase';
