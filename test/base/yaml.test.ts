@@ -1,5 +1,6 @@
 // Pasted YAML: no-break spaces are reported, and errors point to the right line.
-import { findPath, lineAndColumn, readYaml } from '../../src/base/json/yaml.js';
+import { lineAndColumn } from '../../src/base/json/parse.js';
+import { findPath, readYaml } from '../../src/base/json/yaml.js';
 
 it.each([
   ['after a colon in braces', 'input: { path: /data, dry_run:\u00a0true }', 'line 1, column 31'],

@@ -167,15 +167,14 @@ type ReadSource = (source: Source) => Promise<unknown>;
 /** Calls a source once per scrape, even if several gauges need it. undefined if it fails or takes too long. */
 function createSourceReader(options: MetricsOptions, failed: (source: string) => void): ReadSource {
   const pending = new Map<string, Promise<unknown>>();
-  return (source) => {
-    return pending.getOrInsertComputed(source, () =>
+  return (source) =>
+    pending.getOrInsertComputed(source, () =>
       withTimeout(options.clock, async () => options.gauges![source]!())
         .catch(() => {
           failed(source);
         })
         .finally(() => pending.delete(source)),
     );
-  };
 }
 
 async function withTimeout<T>(clock: Clock, readSource: () => Promise<T>): Promise<T> {

@@ -288,8 +288,7 @@ export class Consumer implements Subscription {
       return;
     }
     if (this.#isAbandoned) {
-      const unwanted = this.#unwanted.getOrInsert(channel, []);
-      unwanted.push(raw);
+      this.#unwanted.getOrInsert(channel, []).push(raw);
       return;
     }
     const plain = fromAmqp(raw, this.queue);

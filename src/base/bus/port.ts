@@ -6,8 +6,7 @@ import type { Cancel } from '../time/clock.js';
 
 export type HeaderValue = string | number | boolean;
 
-/** A message to publish. `body` is sent unchanged, and is UTF-8 JSON unless contentType specifies otherwise. */
-export interface OutgoingMessage {
+interface Message {
   readonly exchange: string;
   readonly routingKey: string;
   readonly body: Bytes;
@@ -19,6 +18,10 @@ export interface OutgoingMessage {
   readonly contentType?: string;
   readonly contentEncoding?: string;
   readonly timestamp?: number;
+}
+
+/** A message to publish. `body` is sent unchanged, and is UTF-8 JSON unless contentType specifies otherwise. */
+export interface OutgoingMessage extends Message {
   readonly headers?: Readonly<Record<string, HeaderValue>>;
   /**
    * Transient messages (requests, replies, Muster's own events) are lost when the broker restarts. Default true; false for send().
@@ -43,22 +46,11 @@ export interface ReturnedMessage {
 }
 
 /** A received message. Header values other than strings, numbers and booleans are dropped. */
-export interface IncomingMessage {
-  readonly exchange: string;
-  readonly routingKey: string;
+export interface IncomingMessage extends Message {
   readonly queue: string;
   readonly redelivered: boolean;
-  readonly body: Bytes;
-  readonly messageId?: string;
-  readonly correlationId?: string;
-  readonly replyTo?: string;
-  readonly type?: string;
-  readonly appId?: string;
   /** The sender's RabbitMQ user, verified by the broker. Absent if the sender omitted user_id. */
   readonly userId?: string;
-  readonly contentType?: string;
-  readonly contentEncoding?: string;
-  readonly timestamp?: number;
   readonly headers: Readonly<Record<string, HeaderValue>>;
   /** Only for a consumer with the option `foreign`, and only on RabbitMQ. */
   readonly original?: Original;

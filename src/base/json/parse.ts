@@ -36,7 +36,9 @@ export function readJson(given: string | Uint8Array): ReadJson {
     }
   }
   const found = findSyntaxProblem(text);
-  return found === undefined ? { value: JSON.parse(text) } : { problem: `${positionOf(text, found.at)}: ${found.is}` };
+  return found === undefined
+    ? { value: JSON.parse(text) }
+    : { problem: `${lineAndColumn(text, found.at)}: ${found.is}` };
 }
 
 /** Indents JSON for reading. Text that is not JSON, or that would lose something, is returned unchanged. */
@@ -229,7 +231,8 @@ interface SyntaxProblem {
   readonly is: string;
 }
 
-function positionOf(text: string, at: number): string {
+/** 'line 5, column 17' */
+export function lineAndColumn(text: string, at: number): string {
   const before = text.slice(0, at).split('\n');
   return `line ${before.length}, column ${before.at(-1)!.length + 1}`;
 }
@@ -329,7 +332,10 @@ function findSyntaxProblem(text: string): SyntaxProblem | undefined {
       const { names } = around!;
       const first = names!.get(name);
       if (first !== undefined)
-        return { at: from, is: `the name ${show(name)} is there twice, first at ${positionOf(text, first)}; keep one` };
+        return {
+          at: from,
+          is: `the name ${show(name)} is there twice, first at ${lineAndColumn(text, first)}; keep one`,
+        };
       names!.set(name, from);
       around!.now = name;
       wanted = ':';

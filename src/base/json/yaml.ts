@@ -13,7 +13,7 @@ import {
   YAMLException,
 } from 'js-yaml';
 import { MAX_FILE_BYTES } from '../files/read-file.js';
-import { changedNumber, changesNumber } from './parse.js';
+import { changedNumber, changesNumber, lineAndColumn } from './parse.js';
 
 const SCHEMA = CORE_SCHEMA.withTags(mergeTag);
 /** A task's parameters may be nested 64 levels deep, and the file around them has a few more. */
@@ -69,12 +69,6 @@ function specialSpaceHint(text: string, line: number): string {
 function describeSpace(character: string): string {
   const code = character.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0');
   return `a no-break or other special space (U+${code}), which YAML reads as text; replace it with an ordinary space`;
-}
-
-/** 'line 5, column 17' */
-export function lineAndColumn(text: string, at: number): string {
-  const before = text.slice(0, at).split('\n');
-  return `line ${before.length}, column ${before.at(-1)!.length + 1}`;
 }
 
 /** A mapping or sequence that is being read. */

@@ -25,3 +25,9 @@ export const readAll = (redis: Redis, prefix: string, commands: readonly Command
 /** Whether the user of the connection may run each command. */
 export const mayRun = async (redis: Redis, prefix: string, commands: readonly Command[]): Promise<boolean[]> =>
   (await run(checker, redis, prefix, commands)).map(Boolean);
+
+/** The time of the server, in ms since 1970. */
+export async function serverTime(redis: Redis): Promise<number> {
+  const [seconds, micros] = await redis.time();
+  return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);
+}

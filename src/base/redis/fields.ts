@@ -58,6 +58,11 @@ export function recordOf(fields: readonly string[]): Record<string, string> {
   return record;
 }
 
+/** Field, value, ... or member, score, ... as Redis returns them, in pairs. */
+export function* pairs(flat: readonly string[]): Generator<[string, string]> {
+  for (let i = 0; i < flat.length; i += 2) yield [flat[i]!, flat[i + 1]!];
+}
+
 /** The arguments for HSET: field, value, ... of the fields that are set. */
 export function hashArguments<F extends Fields>(
   fields: F,

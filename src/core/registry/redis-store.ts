@@ -4,7 +4,7 @@ import type { Redis } from 'ioredis';
 import { isAlive, keepsStoreConnection } from '../../base/instances.js';
 import type { NameRange } from '../../base/name-range.js';
 import { Channels } from '../../base/redis/channels.js';
-import { type Command, writeAll } from '../../base/redis/commands.js';
+import { type Command, serverTime, writeAll } from '../../base/redis/commands.js';
 import { batchedOn } from '../../base/redis/in-process.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
@@ -354,9 +354,7 @@ export class RedisAgentStore implements AgentStore {
   }
 
   async #time(): Promise<number> {
-    if (this.#now !== undefined) return this.#now();
-    const [seconds, micros] = await this.#call(() => this.#redis.time());
-    return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);
+    return this.#now?.() ?? this.#call(() => serverTime(this.#redis));
   }
 
   #call<T>(commands: () => Promise<T>): Promise<T> {

@@ -1,6 +1,7 @@
 // The short form of a parameter schema, such as {"repo_url": "str", "pr_number": "int", "draft": "bool?"}. It is
 // expanded when an agent joins, so the registry always stores JSON Schema.
 
+import { isRecord } from '../../base/is-record.js';
 import { annotationSchema } from './python-types.js';
 
 /** A trailing '?' makes a parameter optional. */
@@ -83,7 +84,7 @@ const isType = (value: unknown): boolean =>
 
 function isKeyword(field: string, value: unknown): boolean {
   if (isText(value)) return field.startsWith('$') && shortType(value) === undefined;
-  if (OBJECT_KEYWORDS.has(field) && isObject(value)) return true;
+  if (OBJECT_KEYWORDS.has(field) && isRecord(value)) return true;
   if (LIST_KEYWORDS.has(field) && Array.isArray(value)) return true;
   return field === 'additionalProperties' && typeof value === 'boolean';
 }
@@ -103,10 +104,6 @@ function pythonType(value: unknown): ReturnType<typeof shortType> {
   if (!isText(value)) return undefined;
   const found = annotationSchema(value.replace(/\?$/, ''), (name) => shortType(name)?.schema);
   return found && { schema: found.schema, optional: found.isNullable || value.endsWith('?') };
-}
-
-function isObject(value: unknown): boolean {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function show(value: unknown): string {

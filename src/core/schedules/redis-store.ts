@@ -2,7 +2,7 @@
 
 import type { Redis } from 'ioredis';
 import { loadRange, type NameRange } from '../../base/name-range.js';
-import { type Command, mayRun } from '../../base/redis/commands.js';
+import { type Command, mayRun, serverTime } from '../../base/redis/commands.js';
 import { readHash } from '../../base/redis/fields.js';
 import { storeFull, WATERMARK_PERCENT } from '../../base/redis/memory.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../base/redis/script.js';
@@ -212,9 +212,7 @@ export class ScheduleStore {
 
   /** The clock of the store, ms. */
   async now(): Promise<number> {
-    if (this.#options.now !== undefined) return this.#options.now();
-    const [seconds, micros] = await this.#call(() => this.#redis.time());
-    return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);
+    return this.#options.now?.() ?? this.#call(() => serverTime(this.#redis));
   }
 
   async #load(names: readonly string[]): Promise<StoredSchedule[]> {

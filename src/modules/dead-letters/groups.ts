@@ -1,6 +1,7 @@
 // Groups dead letters by failure and reports what changed since their capabilities last succeeded. Also counts them by
 // capability, reason and age.
 
+import { addCount } from '../../base/counts.js';
 import type { BreakerStore } from '../../core/policies/breakers/redis-store.js';
 import { fleetBreaker, tenantBreaker } from '../../core/policies/breakers/rules.js';
 import { schemaDigest } from '../../core/queue/dead-letters/last-success.js';
@@ -10,7 +11,6 @@ import { type LetterDeps, pagesOf } from './find.js';
 import { causesOfCallers, countCallers, type Linked } from './rules/causes.js';
 import type { LetterFilter } from './rules/filter.js';
 import { type CapabilityFacts, groupTallies, type LetterGroup } from './rules/groups.js';
-import { addCount } from './rules/tallies.js';
 import { standingsOf } from './superseded.js';
 import { countLetters, hasStoredCounts, talliesOf } from './tallies.js';
 

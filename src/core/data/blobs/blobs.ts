@@ -94,9 +94,7 @@ export class Blobs {
 
   /** The whole content. Rejects with BLOB_MISSING, BLOB_CORRUPT, or an error of the store as put() does. */
   async read(ref: BlobRef): Promise<Bytes> {
-    const chunks: Uint8Array[] = [];
-    for await (const chunk of await this.stream(ref)) chunks.push(chunk);
-    return Buffer.concat(chunks);
+    return Buffer.concat(await Array.fromAsync(await this.stream(ref)));
   }
 
   /** The content in chunks. The last chunk follows the check, so a reader never receives all of a corrupt blob. */

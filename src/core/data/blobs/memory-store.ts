@@ -6,10 +6,8 @@ export class MemoryBlobStore implements BlobStore {
   readonly blobs = new Map<string, readonly Uint8Array[]>();
 
   async put(key: string, content: AsyncIterable<Uint8Array>): Promise<void> {
-    const chunks: Uint8Array[] = [];
     // Copied, since the writer may reuse its buffer.
-    for await (const chunk of content) chunks.push(Buffer.from(chunk));
-    this.blobs.set(key, chunks);
+    this.blobs.set(key, await Array.fromAsync(content, (chunk) => Buffer.from(chunk)));
   }
 
   async get(key: string): Promise<AsyncIterable<Uint8Array> | undefined> {

@@ -1,6 +1,6 @@
 // The RelayStore on Redis.
 import type { Redis } from 'ioredis';
-import { writeAll } from '../../../base/redis/commands.js';
+import { serverTime, writeAll } from '../../../base/redis/commands.js';
 import { redisExpiringStore } from '../../../base/redis/expiring.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
@@ -10,10 +10,7 @@ import { EXCHANGE_MS, FORGOTTEN_MS, type RelayStore, relaysAt } from './store.js
 export function redisRelayStore(redis: Redis, keys: CoreKeys): RelayStore {
   const { prefix } = keys;
   const answers = redisExpiringStore<readonly WaitingTask[]>(redis, prefix, keys.relayAnswer, 'relays');
-  const now = async (): Promise<number> => {
-    const [seconds, micros] = await withStoreErrors(() => redis.time(), 'relays');
-    return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);
-  };
+  const now = (): Promise<number> => withStoreErrors(() => serverTime(redis), 'relays');
   return {
     async announce(database) {
       await writeAll(redis, prefix, [

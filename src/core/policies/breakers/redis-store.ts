@@ -6,6 +6,7 @@ import type { Redis } from 'ioredis';
 import type { ErrorRecord } from '../../../base/errors/record.js';
 import type { BreakerRules } from '../../../base/process/config.js';
 import { Channels } from '../../../base/redis/channels.js';
+import { pairs } from '../../../base/redis/fields.js';
 import {
   type Argument,
   jsonForLua,
@@ -176,10 +177,7 @@ export class BreakerStore {
   /** All breakers that were open in the last day, sorted by name. Closes those that may never get a probe. */
   async list(): Promise<readonly BreakerChange[]> {
     const [now, ...rest] = (await this.#run('list', [])) as string[];
-    const found: BreakerChange[] = [];
-    for (let i = 0; i < rest.length; i += 2) {
-      found.push({ name: rest[i]!, now: Number(now), state: JSON.parse(rest[i + 1]!) });
-    }
+    const found = Array.from(pairs(rest), ([name, state]) => ({ name, now: Number(now), state: JSON.parse(state) }));
     return found.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 

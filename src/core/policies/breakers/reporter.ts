@@ -2,11 +2,11 @@
 // therefore costs no Redis command.
 
 import { inBackground, reportFailure } from '../../../base/async/service.js';
-import type { Cancel, Clock, Random } from '../../../base/time/clock.js';
+import type { Cancel } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
 import type { Circuit, Counted } from './circuit.js';
-import type { KnownBreakers } from './known.js';
-import type { BreakerAnswer, BreakerReport, BreakerStore } from './redis-store.js';
+import type { ProberDeps } from './prober.js';
+import type { BreakerReport } from './redis-store.js';
 
 const REPORT_INTERVAL_MS = 500;
 /** The minimum interval between reports of failures. */
@@ -25,15 +25,9 @@ export interface ReportedCircuit {
   readonly fleet: Fleet | undefined;
 }
 
-export interface BreakerReporterDeps {
-  readonly store: BreakerStore;
-  readonly clock: Clock;
-  readonly random: Random;
+export interface BreakerReporterDeps extends ProberDeps {
   readonly emitter: Emitter;
-  readonly instance: string;
-  readonly known: KnownBreakers;
   readonly circuits: () => Iterable<ReportedCircuit>;
-  readonly accept: (answer: BreakerAnswer) => void;
 }
 
 export class BreakerReporter {

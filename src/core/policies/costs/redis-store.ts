@@ -1,5 +1,7 @@
 // The CostStore on Redis. record-cost.lua writes what it reads.
 import type { Redis } from 'ioredis';
+import { cursorPages } from '../../../base/cursor-pages.js';
+import { pairs } from '../../../base/redis/fields.js';
 import { jsonForLua } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
@@ -92,12 +94,8 @@ export class RedisCostStore implements CostStore {
   /** The fields of a hash. A field may be returned twice. */
   async #scan(key: string): Promise<[string, string][]> {
     const fields: [string, string][] = [];
-    let cursor = '0';
-    do {
-      const [next, flat] = await this.#redis.hscan(key, cursor, 'COUNT', PAGE_SIZE);
-      for (let i = 0; i < flat.length; i += 2) fields.push([flat[i]!, flat[i + 1]!]);
-      cursor = next;
-    } while (cursor !== '0');
+    for await (const flat of cursorPages((cursor) => this.#redis.hscan(key, cursor, 'COUNT', PAGE_SIZE)))
+      for (const pair of pairs(flat)) fields.push(pair);
     return fields;
   }
 

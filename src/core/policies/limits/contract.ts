@@ -58,7 +58,6 @@ export const limitSpec = z
     error: 'a limit needs a concurrency, a rate, or both',
   })
   .refine(isBurstValid, BURST_PROBLEM);
-export type LimitSpec = z.infer<typeof limitSpec>;
 
 /** A limit as `muster limit show --json` prints it. */
 export const limit = z.strictObject({

@@ -1,4 +1,6 @@
 // Metrics of limits.
+
+import { addCount } from '../../../base/counts.js';
 import { gauge, many, type Now, readingFrom } from '../../../base/telemetry/define-metric.js';
 
 interface Usage {
@@ -19,10 +21,7 @@ const read = readingFrom<LimitSources>();
 /** All keys under one pattern share a series, so that the number of series does not grow with the number of keys. */
 function sumByLimit(limits: readonly Usage[], count: (limit: Usage) => number) {
   const sums = new Map<string, number>();
-  for (const limit of limits) {
-    const name = limit.pattern ?? limit.key;
-    sums.set(name, (sums.get(name) ?? 0) + count(limit));
-  }
+  for (const limit of limits) addCount(sums, limit.pattern ?? limit.key, count(limit));
   return [...sums].map(([limit, sum]) => [{ limit }, sum] as const);
 }
 

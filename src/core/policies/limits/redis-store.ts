@@ -3,6 +3,7 @@
 import type { ChainableCommander, Redis } from 'ioredis';
 import { loadRange, type NameRange } from '../../../base/name-range.js';
 import type { PriorityClass } from '../../../base/priority.js';
+import { serverTime } from '../../../base/redis/commands.js';
 import { readHash, type Values } from '../../../base/redis/fields.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
@@ -225,9 +226,7 @@ export class LimitStore {
   }
 
   async #time(): Promise<number> {
-    if (this.#now !== undefined) return this.#now();
-    const [seconds, micros] = await this.#call(() => this.#redis.time());
-    return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);
+    return this.#now?.() ?? this.#call(() => serverTime(this.#redis));
   }
 
   async #exec(pipeline: ChainableCommander): Promise<unknown[]> {

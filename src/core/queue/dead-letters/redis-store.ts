@@ -2,6 +2,7 @@
 // scripts are in this folder.
 
 import type { Redis } from 'ioredis';
+import { cursorPages } from '../../../base/cursor-pages.js';
 import { type Argument, jsonForLua, loadReader, loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
@@ -208,14 +209,13 @@ export class RedisDeadLetterStore implements DeadLetterStore {
   async #readEverything(): Promise<void> {
     const { letters, letterEntries } = this.#keys;
     for await (const _ of this.all());
-    let cursor = '0';
-    do {
-      const [next, entries] = await this.#redis.hscan(letterEntries, cursor, 'COUNT', WRITE_BATCH);
+    for await (const entries of cursorPages((cursor) =>
+      this.#redis.hscan(letterEntries, cursor, 'COUNT', WRITE_BATCH),
+    )) {
       const ids = entries.filter((_, i) => i % 2 === 0);
-      const scores = ids.length === 0 ? [] : await this.#redis.zmscore(letters, ...ids);
+      const scores = await this.#redis.zmscore(letters, ...ids);
       await this.#load(ids.filter((_, i) => scores[i] === null));
-      cursor = next;
-    } while (cursor !== '0');
+    }
   }
 
   async find(id: string): Promise<DeadLetter | undefined> {

@@ -156,3 +156,9 @@ export const refusalOf = ({ id, died_at, reason, error, capability, published_as
 
 export const newestOf = (refusals: readonly Refusal[]): Refusal | undefined =>
   refusals.toSorted((a, b) => a.diedAt - b.diedAt || a.letter.localeCompare(b.letter)).at(-1);
+
+export async function tasksWithLetters(letters: Pick<DeadLetterStore, 'all'>): Promise<ReadonlySet<string>> {
+  const tasks = new Set<string>();
+  for await (const page of letters.all()) for (const { task } of page) if (task !== undefined) tasks.add(task);
+  return tasks;
+}

@@ -1,6 +1,7 @@
 // What the parts of the Redis QueueStore share: the connection, the arguments that every script begins with, and the clock.
 
 import type { Redis } from 'ioredis';
+import { serverTime } from '../../../base/redis/commands.js';
 import { batchedOn } from '../../../base/redis/in-process.js';
 import { type Argument, counted, type Reply, runScript, type Script } from '../../../base/redis/script.js';
 import type { CoreKeys } from '../../catalog.js';
@@ -48,9 +49,7 @@ export function taskConnection(redis: Redis, keys: CoreKeys, options: TaskStoreO
         (calls: readonly (readonly Argument[])[]) => execute(script, counted(calls)) as Promise<Reply[]>,
       ),
     async storeTime() {
-      if (now !== undefined) return now();
-      const [seconds, micros] = await redis.time();
-      return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);
+      return now?.() ?? serverTime(redis);
     },
   };
 }

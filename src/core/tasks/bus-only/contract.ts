@@ -131,5 +131,3 @@ export const runResponse = z.discriminatedUnion('status', [
   }),
   z.looseObject({ status: z.literal('refused'), error: errorRecord }),
 ]);
-
-export type RunResponse = z.infer<typeof runResponse>;

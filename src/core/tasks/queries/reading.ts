@@ -1,5 +1,6 @@
 // Reads tasks in bulk, with or without their potentially large bodies and outcomes.
 import type { ChainableCommander, Redis } from 'ioredis';
+import { inBatches } from '../../../base/in-batches.js';
 import { readHash } from '../../../base/redis/fields.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
 import type { CoreKeys } from '../../catalog.js';
@@ -60,9 +61,7 @@ export class TaskReader {
 
   /** Several short calls, so that Redis reads the next tasks while this process decodes the first. */
   async outline(ids: readonly string[]): Promise<Outline[]> {
-    const parts: Promise<Outline[]>[] = [];
-    for (let from = 0; from < ids.length; from += OUTLINES_PER_CALL)
-      parts.push(this.#outlinePart(ids.slice(from, from + OUTLINES_PER_CALL)));
+    const parts = inBatches(ids, OUTLINES_PER_CALL).map((some) => this.#outlinePart(some));
     return (await Promise.all(parts)).flat();
   }
 

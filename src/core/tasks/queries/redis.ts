@@ -1,5 +1,7 @@
 // The read-only methods of the Redis TaskStore.
 
+import { countOf } from '../../../base/counts.js';
+import { inBatches } from '../../../base/in-batches.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import { readHash } from '../../../base/redis/fields.js';
@@ -593,9 +595,7 @@ export function taskQueries(connection: TaskConnection) {
           for (const [i, run] of runs.entries())
             if (over![i] === null && known![i] !== null) types.set(run, entries[2 * i + 1]!);
         } while (cursor !== '0');
-        const counts = new Map<string, number>();
-        for (const type of types.values()) counts.set(type, (counts.get(type) ?? 0) + 1);
-        return counts;
+        return countOf(types.values());
       });
     },
 
@@ -645,9 +645,7 @@ function isWanted(task: Task, { states, capability }: TaskFilter): boolean {
   );
 }
 
-function* pages<T>(all: readonly T[], size = PAGE): Generator<readonly T[]> {
-  for (let from = 0; from < all.length; from += size) yield all.slice(from, from + size);
-}
+const pages = <T>(all: readonly T[], size = PAGE) => inBatches(all, size);
 
 /** Extracts the error message from a stored error or outcome. */
 function messageIn(json: string | null | undefined, what: 'error' | 'outcome'): string {

@@ -1,6 +1,7 @@
 // Reads the members of a tree: few fields of many tasks.
 
 import type { Redis } from 'ioredis';
+import { inBatches } from '../../../base/in-batches.js';
 import type { Values } from '../../../base/redis/fields.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
 import type { CoreKeys } from '../../catalog.js';
@@ -61,7 +62,7 @@ export async function readTree(redis: Redis, keys: CoreKeys, root: string, query
   const tasks: TreeTask[] = [];
   for await (const places of joined(taskPages(redis, keys, { root, from }), Math.min(limit, MAX_JOINED))) {
     const ids = places.map(({ id }) => id);
-    const stored = await inBatches(ids, (some) => (withDetails ? readDetails : readFields)(redis, keys, some));
+    const stored = await readInBatches(ids, (some) => (withDetails ? readDetails : readFields)(redis, keys, some));
     for (const [i, { at, run, offset }] of places.entries()) {
       const read = stored[i];
       if (read?.root !== root) continue;
@@ -80,7 +81,7 @@ async function* joined<T>(pages: AsyncIterable<readonly T[]>, size: number): Asy
 }
 
 export async function findTreeTasks(redis: Redis, keys: CoreKeys, ids: readonly string[]): Promise<TreeTask[]> {
-  return (await inBatches(ids, (some) => readFields(redis, keys, some))).flatMap((read) => read?.task ?? []);
+  return (await readInBatches(ids, (some) => readFields(redis, keys, some))).flatMap((read) => read?.task ?? []);
 }
 
 export async function runsInTree(
@@ -93,10 +94,11 @@ export async function runsInTree(
   return runs.filter((_, i) => scores[i] !== null);
 }
 
-async function inBatches(ids: readonly string[], read: (ids: readonly string[]) => Promise<Read[]>): Promise<Read[]> {
-  const batches: Promise<Read[]>[] = [];
-  for (let i = 0; i < ids.length; i += BATCH) batches.push(read(ids.slice(i, i + BATCH)));
-  return (await Promise.all(batches)).flat();
+async function readInBatches(
+  ids: readonly string[],
+  read: (ids: readonly string[]) => Promise<Read[]>,
+): Promise<Read[]> {
+  return (await Promise.all(inBatches(ids, BATCH).map((some) => read(some)))).flat();
 }
 
 type FieldValues = (string | false)[];

@@ -1,6 +1,5 @@
 // The repair methods of the Redis TaskStore.
-import type { Reply } from '../../../base/redis/script.js';
-import { loadScript } from '../../../base/redis/script.js';
+import { loadScript, type Reply } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { readyTasks } from '../../queue/task/answers.js';
 import type { TaskConnection } from '../../queue/task/connection.js';
@@ -49,9 +48,7 @@ export function taskRepairs(connection: TaskConnection) {
         const reply = await execute(scripts.countTasks, [run, first, first + COUNT_BATCH_SIZE - 1]);
         const [seen, ...some] = reply as [number, ...[capability: string, status: TaskState, tasks: number][]];
         for (const [capability, status, tasks] of some) {
-          const known = counts.get(`${capability} ${status}`);
-          if (known === undefined) counts.set(`${capability} ${status}`, { capability, status, tasks });
-          else known.tasks += tasks;
+          counts.getOrInsert(`${capability} ${status}`, { capability, status, tasks: 0 }).tasks += tasks;
         }
         if (seen < COUNT_BATCH_SIZE) return [...counts.values()];
       }

@@ -70,9 +70,7 @@ export async function listTasks(
   // The index of a state is cheaper to read, but has no cursor.
   const first = await findTasks(tasks, filter);
   if (limit !== undefined || first.length < PAGE) return first;
-  const all: Task[] = [];
-  for await (const task of eachTask(tasks, filter)) all.push(task);
-  return all;
+  return Array.fromAsync(eachTask(tasks, filter));
 }
 
 /** Up to `filter.limit` tasks. A filter by state alone reads the index of that state, in the order of that index. */

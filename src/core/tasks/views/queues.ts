@@ -2,6 +2,7 @@
 
 import type { Bus } from '../../../base/bus/port.js';
 import { taskQueue } from '../../../base/bus/topology.js';
+import { addCount } from '../../../base/counts.js';
 import { PRIORITIES, type PriorityClass } from '../../../base/priority.js';
 import type { CoreInstance } from '../../instance.js';
 import { type Backlog, isReady, tasksIn } from '../../policies/backlog/groups.js';
@@ -36,11 +37,8 @@ export async function queues(instance: CoreInstance): Promise<readonly QueueRow[
   const { agents, bus } = instance.ports;
   const [records, paused, backlog] = await Promise.all([agents.all(), agents.pauses(), readBacklog(instance.ports)]);
   const online = new Map<string, number>();
-  for (const record of records) {
-    for (const { name } of record.capabilities) {
-      online.set(name, (online.get(name) ?? 0) + (record.status === 'offline' ? 0 : 1));
-    }
-  }
+  for (const { capabilities, status } of records)
+    for (const { name } of capabilities) addCount(online, name, status === 'offline' ? 0 : 1);
   const waiting = backlog.groups
     .filter((group) => isReady(group) || group.kind === 'limited')
     .map(({ capability }) => capability);

@@ -82,11 +82,8 @@ export class Effects {
 
   /** With `workspace`, the files that `act` writes are recorded and restored with its result. */
   once<T>(key: string, act: (idempotencyKey: string) => T | Promise<T>, workspace?: Workspace): Promise<Stored<T>> {
-    const known = this.#running.get(key);
-    if (known !== undefined) return known as Promise<Stored<T>>;
-    const effect = this.#once(key, act, workspace).finally(() => this.#running.delete(key));
-    this.#running.set(key, effect);
-    return effect;
+    const run = () => this.#once(key, act, workspace).finally(() => this.#running.delete(key));
+    return this.#running.getOrInsertComputed(key, run) as Promise<Stored<T>>;
   }
 
   async #once<T>(

@@ -133,7 +133,5 @@ export class Storage {
 }
 
 async function inline(archive: AsyncIterable<Uint8Array>): Promise<string> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of archive) chunks.push(chunk);
-  return gzipSync(Buffer.concat(chunks)).toString('base64');
+  return gzipSync(Buffer.concat(await Array.fromAsync(archive))).toString('base64');
 }

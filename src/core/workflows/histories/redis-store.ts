@@ -1,6 +1,8 @@
 // The WorkflowStore on Redis. The scripts are in this folder.
 
 import type { Redis } from 'ioredis';
+import { countOf } from '../../../base/counts.js';
+import { inBatches } from '../../../base/in-batches.js';
 import { chronologicalKey } from '../../../base/paging.js';
 import { writeAll } from '../../../base/redis/commands.js';
 import { readHash, recordOf } from '../../../base/redis/fields.js';
@@ -11,7 +13,6 @@ import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js
 import type { CoreKeys } from '../../catalog.js';
 import type { StateData, Status } from './contract.js';
 import { WORKFLOW } from './keys.js';
-import { countOf } from './rules.js';
 import {
   type Change,
   DETAILS,
@@ -109,9 +110,7 @@ export class RedisWorkflowStore implements WorkflowStore {
       const count = await this.#query(() => this.#redis.exists(some.map((id) => this.#keys.workflow(id))));
       return count === 0 ? [] : this.#load(some);
     };
-    const batches: Promise<StoredWorkflow[]>[] = [];
-    for (let i = 0; i < ids.length; i += FIND_BATCH) batches.push(load(ids.slice(i, i + FIND_BATCH)));
-    return (await Promise.all(batches)).flat();
+    return (await Promise.all(inBatches(ids, FIND_BATCH).map(load))).flat();
   }
 
   async log(id: string, after: number, limit: number): Promise<readonly StoredEntry[]> {
@@ -144,7 +143,7 @@ export class RedisWorkflowStore implements WorkflowStore {
   }
 
   async underway(): Promise<ReadonlyMap<string, number>> {
-    return countOf([...(await scanHash(this.#redis, this.#keys.workflowsUnderway)).values()]);
+    return countOf((await scanHash(this.#redis, this.#keys.workflowsUnderway)).values());
   }
 
   async unfinished(): Promise<readonly ListPlace[]> {

@@ -131,13 +131,6 @@ export const isOver = (status: Status): status is 'completed' | 'failed' =>
 export const isCancelledByCaller = ({ ended }: StoredWorkflow): boolean =>
   ended?.as === 'cancelled' && ended.reason?.startsWith('dependency_') !== true;
 
-/** Counts the occurrences of each string. */
-export function countOf(texts: readonly string[]): ReadonlyMap<string, number> {
-  const counts = new Map<string, number>();
-  for (const text of texts) counts.set(text, (counts.get(text) ?? 0) + 1);
-  return counts;
-}
-
 /** What the task of a paused workflow is suspended for. Each pause has its own target. */
 export const resumeTarget = ({ pauses }: Pick<StoredWorkflow, 'pauses'>): string => `${EVENT}:${RESUMED} ${pauses}`;
 

@@ -2,8 +2,8 @@
 
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
-import { readJson } from '../../../base/json/parse.js';
-import { findPath, lineAndColumn, readYaml, type Yaml } from '../../../base/json/yaml.js';
+import { lineAndColumn, readJson } from '../../../base/json/parse.js';
+import { findPath, readYaml, type Yaml } from '../../../base/json/yaml.js';
 import { memoryProblem, requireMemory } from '../../../base/process/memory-budget.js';
 import { readText } from './option-values.js';
 

@@ -31,10 +31,7 @@ function combine(given: readonly unknown[], otherwise: (values: readonly unknown
   if (values.length <= 1) return values[0] ?? null;
   if (!values.every(isRecord)) return otherwise(values);
   const fields = new Map<string, unknown[]>();
-  for (const [name, value] of values.flatMap(Object.entries)) {
-    if (!fields.has(name)) fields.set(name, []);
-    fields.get(name)!.push(value);
-  }
+  for (const [name, value] of values.flatMap(Object.entries)) fields.getOrInsert(name, []).push(value);
   return Object.fromEntries([...fields].map(([name, ofField]) => [name, combine(ofField, combineField)]));
 }
 

@@ -2,6 +2,7 @@
 // consecutively.
 
 import type { ChainableCommander, Redis } from 'ioredis';
+import { serverTime } from '../../../base/redis/commands.js';
 import { readHash } from '../../../base/redis/fields.js';
 import { scanMembers } from '../../../base/redis/scan-members.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
@@ -541,9 +542,7 @@ export class SessionStore {
   }
 
   async #time(): Promise<number> {
-    if (this.#now !== undefined) return this.#now();
-    const [seconds, micros] = await this.#read(() => this.#redis.time());
-    return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);
+    return this.#now?.() ?? this.#read(() => serverTime(this.#redis));
   }
 
   async #all(fill: (all: ChainableCommander) => unknown): Promise<unknown[]> {

@@ -7,6 +7,7 @@ import { Memoized } from '../../../base/async/memoized.js';
 import { type FailureEmitter, repeat, type Service } from '../../../base/async/service.js';
 import type { Tables } from '../../../base/postgres/tables.js';
 import type { CoreInstance } from '../../../core/instance.js';
+import { tasksWithLetters } from '../../../core/queue/dead-letters/store.js';
 
 const SWEEP_MS = 60_000;
 const BATCH_SIZE = 500;
@@ -26,13 +27,17 @@ export function transactionSweeper({ ports }: CoreInstance, tables: Tables, emit
 /** Resolves to whether more rows are due. */
 export async function sweepTransactions(deps: SweeperDeps, tables: Tables, signal?: AbortSignal): Promise<boolean> {
   // A task has its dead letter long before its record is deleted, so one reading serves many batches.
-  const lettered = new Memoized(() => tasksWithLetters(deps));
+  const lettered = new Memoized(() => tasksWithLetters(deps.letters));
   for (let batches = 0; batches < MAX_BATCHES && signal?.aborted !== true; batches++)
     if (!(await sweepBatch(deps, tables, lettered))) return false;
   return true;
 }
 
-async function sweepBatch(deps: SweeperDeps, tables: Tables, lettered: Memoized<Set<string>>): Promise<boolean> {
+async function sweepBatch(
+  deps: SweeperDeps,
+  tables: Tables,
+  lettered: Memoized<ReadonlySet<string>>,
+): Promise<boolean> {
   const table = `${tables.schema}.transactions`;
   const { tasksMs } = await deps.retention.policy();
   const rows = await tables.query<{ tenant: string; key: string; task: string | null; is_old: boolean }>(
@@ -64,7 +69,7 @@ async function sweepBatch(deps: SweeperDeps, tables: Tables, lettered: Memoized<
 async function tasksThatMayRun(
   { tasks, workflows }: SweeperDeps,
   ids: readonly string[],
-  lettered: Memoized<Set<string>>,
+  lettered: Memoized<ReadonlySet<string>>,
 ): Promise<Set<string>> {
   // Read first, since a replay stores the task again before it removes the dead letter.
   const dead = await lettered.get();
@@ -72,10 +77,4 @@ async function tasksThatMayRun(
     ids.map(async (id) => dead.has(id) || ((await tasks.find(id)) ?? (await workflows.find(id))) !== undefined),
   );
   return new Set(ids.filter((_, i) => mayRun[i]));
-}
-
-async function tasksWithLetters({ letters }: SweeperDeps): Promise<Set<string>> {
-  const ids = new Set<string>();
-  for await (const page of letters.all()) for (const { task } of page) if (task !== undefined) ids.add(task);
-  return ids;
 }

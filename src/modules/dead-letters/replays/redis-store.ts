@@ -2,7 +2,7 @@
 
 import type { Redis } from 'ioredis';
 import { readAll } from '../../../base/redis/commands.js';
-import { readHash } from '../../../base/redis/fields.js';
+import { readHash, recordOf } from '../../../base/redis/fields.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import { REPLAY, type ReplayKeys } from './keys.js';
 
@@ -72,9 +72,8 @@ export class ReplayStore {
       ['ZSCORE', replays, id],
       ['TIME'],
     ])) as [string[], string | null, [string, string]];
-    const hash = Object.fromEntries(pairs.flatMap((name, i) => (i % 2 === 0 ? [[name, pairs[i + 1]!]] : [])));
     const now = this.#now?.() ?? Number(seconds) * 1000 + Number(micros) / 1000;
-    const found = toReplay(id, hash);
+    const found = toReplay(id, recordOf(pairs));
     if (found === undefined || found.endedAt !== undefined || Number(dueAt) > now) return found;
     const { runner: _, ...waiting } = found;
     return waiting;
@@ -84,8 +83,7 @@ export class ReplayStore {
   async take(runner: string, leaseMs: number): Promise<StoredReplay | undefined> {
     const [id, fields = []] = (await this.#run('take', [runner, leaseMs])) as [string?, string[]?];
     if (id === undefined) return undefined;
-    const hash = Object.fromEntries(fields.flatMap((name, i) => (i % 2 === 0 ? [[name, fields[i + 1]!]] : [])));
-    return toReplay(id, hash);
+    return toReplay(id, recordOf(fields));
   }
 
   /**

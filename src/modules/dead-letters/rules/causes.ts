@@ -1,4 +1,5 @@
 // Assigns dead callers to the failure group of the task that they have died of, so that one cause is one group.
+import { countOf } from '../../../base/counts.js';
 
 export interface Linked {
   readonly id: string;
@@ -20,7 +21,5 @@ export function causesOfCallers(letters: readonly Linked[]): ReadonlyMap<string,
 
 /** By fingerprint: the number of callers in its group. */
 export function countCallers(causes: ReadonlyMap<string, string>): ReadonlyMap<string, number> {
-  const counts = new Map<string, number>();
-  for (const fingerprint of causes.values()) counts.set(fingerprint, (counts.get(fingerprint) ?? 0) + 1);
-  return counts;
+  return countOf(causes.values());
 }

@@ -2,7 +2,7 @@
 
 import type { DeadLetterGroup, LetterChange } from '../../../core/queue/dead-letters/contract.js';
 import type { Facet } from '../../../core/queue/dead-letters/entries.js';
-import type { Tally } from '../../../core/queue/dead-letters/store.js';
+import type { Success, Tally } from '../../../core/queue/dead-letters/store.js';
 
 const MAX_MESSAGES = 10;
 
@@ -10,12 +10,7 @@ const MAX_MESSAGES = 10;
 export interface CapabilityFacts {
   /** These are the facts of one tenant, whose successes are not recorded. */
   readonly isOfTenant?: true;
-  readonly success?: {
-    readonly at: string;
-    readonly agent: string;
-    readonly version?: string | undefined;
-    readonly schema: string;
-  };
+  readonly success?: Omit<Success, 'capability'>;
   /** Digests of the schemas that online agents have registered for it. */
   readonly schemas: readonly string[];
   /** State of its circuit breaker, or of the one for the group's tenant, if it is not closed. */

@@ -1,13 +1,12 @@
 // Adds up dead letters in the same way as the store.
+
+import { addCount } from '../../../base/counts.js';
 import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
 import { causeOf, countedMessage, countersOf } from '../../../core/queue/dead-letters/entries.js';
 import type { Tally } from '../../../core/queue/dead-letters/store.js';
 
 /** Bounds the memory for messages that each contain an id. */
 const MAX_MESSAGES = 5000;
-
-export const addCount = (counts: Map<string, number>, key: string, amount = 1): void =>
-  void counts.set(key, (counts.get(key) ?? 0) + amount);
 
 export class Tallies {
   readonly #byCause = new Map<string, Tally>();

@@ -1,6 +1,7 @@
 // The Redis keys of a finished tree, and the property of its record that holds each.
 
 import { inBatches } from '../../../base/in-batches.js';
+import { pairs } from '../../../base/redis/fields.js';
 import type { ArchiveKeys } from './ports.js';
 import type { Hash, Scored } from './record.js';
 
@@ -71,10 +72,6 @@ export function toProperties({ parts }: Layout, values: readonly (false | string
     properties[property] = type === 'hash' ? Object.fromEntries(pairs(value as string[])) : value;
   }
   return properties;
-}
-
-export function* pairs(flat: readonly string[]): Generator<[string, string]> {
-  for (let i = 0; i < flat.length; i += 2) yield [flat[i]!, flat[i + 1]!];
 }
 
 export const deleting = ({ parts, dropped }: Layout, id: string): Command => [

@@ -2,13 +2,14 @@
 
 import type { Redis } from 'ioredis';
 import { joinTaskId } from '../../../base/names.js';
+import { pairs } from '../../../base/redis/fields.js';
 import { type Argument, runScript, type Script } from '../../../base/redis/script.js';
 import { OUTPUT } from '../../../core/data/output/keys.js';
 import type { Channel } from '../../../core/data/output/store.js';
 import { RUN, TASK } from '../../../core/policies/keys.js';
 import { tenantIndex } from '../../../core/queue/task/run-indexes.js';
 import { isNewer } from '../../../core/tasks/queries/records.js';
-import { type Command, deleting, inParts, type Layout, layoutsOf, pairs, toProperties, writing } from './layout.js';
+import { type Command, deleting, inParts, type Layout, layoutsOf, toProperties, writing } from './layout.js';
 import { held, onHeap } from './off-heap.js';
 import { positionOf } from './output.js';
 import type { ArchiveKeys } from './ports.js';

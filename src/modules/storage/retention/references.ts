@@ -3,6 +3,7 @@
 
 import { CHECK_INTERVAL_MS } from '../../../core/data/blobs/store.js';
 import type { Referred } from '../../../core/ports/retention/store.js';
+import { tasksWithLetters } from '../../../core/queue/dead-letters/store.js';
 import { survivorsOf } from '../../../core/queue/task/merged.js';
 import type { RetentionStores } from './ports.js';
 
@@ -13,7 +14,7 @@ export async function* releaseReferences(ports: RetentionStores, which: 'due' | 
   // A task that is missing now may yet be restored.
   if ((await ports.recovery?.isComplete()) === false) return;
   let read: ReturnType<TasksWithLetters> | undefined;
-  const withLetters = () => (read ??= tasksWithLetters(ports));
+  const withLetters = () => (read ??= tasksWithLetters(ports.letters));
   for await (const page of ports.retention.referred(which)) {
     await Promise.all(page.map((referred) => release(ports, referred, withLetters)));
     yield;
@@ -41,10 +42,4 @@ async function release(
   if (done.length === 0 && referrers.length > 0) return;
   const isFree = await ports.retention.release(subject, done);
   if (isFree && subject.startsWith('session:')) await ports.sessions.applyRetention(subject.slice('session:'.length));
-}
-
-async function tasksWithLetters({ letters }: RetentionStores): Promise<ReadonlySet<string>> {
-  const tasks = new Set<string>();
-  for await (const page of letters.all()) for (const { task } of page) if (task !== undefined) tasks.add(task);
-  return tasks;
 }

@@ -48,9 +48,7 @@ async function checkQueues(
     for (const task of page) {
       const queue = queueOf(task, prefix);
       if (task.confirmedAt > before || only?.has(queue) === false) continue;
-      const known = counts.get(queue);
-      if (known === undefined) counts.set(queue, { confirmed: 1, of: task });
-      else known.confirmed += 1;
+      counts.getOrInsert(queue, { confirmed: 0, of: task }).confirmed += 1;
     }
   }
   const records = counts.size === 0 ? [] : await agents.all();

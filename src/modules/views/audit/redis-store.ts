@@ -7,7 +7,7 @@ import { cursorPages } from '../../../base/cursor-pages.js';
 import { inBatches } from '../../../base/in-batches.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import type { PriorityClass } from '../../../base/priority.js';
-import { readAll } from '../../../base/redis/commands.js';
+import { readAll, serverTime } from '../../../base/redis/commands.js';
 import { loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../../core/catalog.js';
@@ -215,9 +215,7 @@ export class RedisAuditStore implements AuditStore {
   }
 
   async now(): Promise<number> {
-    if (this.#now !== undefined) return this.#now();
-    const [seconds, micros] = await withStoreErrors(() => this.#redis.time());
-    return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);
+    return this.#now?.() ?? withStoreErrors(() => serverTime(this.#redis));
   }
 
   #run(script: typeof snapshot, args: readonly (string | number)[]): Promise<Reply> {

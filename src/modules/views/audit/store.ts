@@ -2,6 +2,7 @@
 
 import type { OrderFault } from '../../../core/queue/submit/rules/order.js';
 import type { TaskState } from '../../../core/tasks/contract.js';
+import type { RepairRequest } from '../../../core/tasks/recovery/repair-store.js';
 
 type StoredState = Exclude<TaskState, 'dispatched'>;
 
@@ -122,15 +123,8 @@ export interface RunSnapshot {
 
 /** Something to check: a run, or a task id with the set that referenced it. */
 export type AuditSubject = TaskSubject | { readonly run: string };
-export interface TaskSubject {
+export interface TaskSubject extends Pick<RepairRequest, 'holder' | 'agent' | 'unique' | 'slot' | 'line'> {
   readonly task: string;
-  readonly holder?: string;
-  readonly agent?: string;
-  /** Digest of a unique key that references it. */
-  readonly unique?: string;
-  /** A limit at which it may hold a slot, and a wait queue that it may be in. */
-  readonly slot?: string;
-  readonly line?: string;
 }
 
 /** A task whose message the broker confirmed and that no agent has claimed yet. */

@@ -10,9 +10,7 @@ export async function readLoad(stores: OverviewStores): Promise<FleetLoad> {
   const { agents, waits, running } = await readWaits(stores);
   const total = { queued: 0, busy: 0, slots: 0 };
   const capabilities = new Map<string, typeof total>();
-  const of = (capability: string): typeof total => {
-    return capabilities.getOrInsert(capability, { queued: 0, busy: 0, slots: 0 });
-  };
+  const of = (capability: string) => capabilities.getOrInsert(capability, { queued: 0, busy: 0, slots: 0 });
   const online = agents.filter(({ status }) => status !== 'offline');
   for (const agent of online) {
     total.slots += agent.capacity;

@@ -218,4 +218,3 @@ export const why = gives(
     logs: lastLogLines,
   }),
 );
-export type WhyAnswer = z.infer<typeof why>;

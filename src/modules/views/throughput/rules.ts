@@ -28,8 +28,7 @@ export function addTo(sum: Counts, { completed, dead, fallen, retried, toolError
 
 /** Adds to a capability's counts, creating them if needed. */
 export function addCounts(sums: Map<string, Counts>, capability: string, counts: Counts): void {
-  const sum = sums.getOrInsertComputed(capability, () => nothing());
-  addTo(sum, counts);
+  addTo(sums.getOrInsertComputed(capability, nothing), counts);
 }
 
 /** The median duration in ms, or undefined if nothing completed. */

@@ -94,9 +94,7 @@ export class AssignedSender {
   send(task: AssignedTask): void {
     const { holder } = task.assigned;
     if (this.#gathered.size === 0) nextTick(() => this.flush());
-    const gathered = this.#gathered.get(holder);
-    if (gathered === undefined) this.#gathered.set(holder, [task]);
-    else gathered.push(task);
+    this.#gathered.getOrInsert(holder, []).push(task);
     this.#keep({ task, at: this.#deps.clock.monotonic() });
   }
 

@@ -1,5 +1,6 @@
 // The limits of order keys, and the checks that a run with order keys must pass.
 
+import { countOf } from '../../../../base/counts.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { splitTaskId } from '../../../../base/names.js';
 import type { NewTask } from '../store.js';
@@ -19,9 +20,7 @@ export type OrderFault = keyof typeof ORDER_FAULTS;
 
 /** How many of the tasks have each order key. */
 export function countByOrderKey(tasks: readonly NewTask[]): Map<string, number> {
-  const counts = new Map<string, number>();
-  for (const { orderKey } of tasks) if (orderKey !== undefined) counts.set(orderKey, (counts.get(orderKey) ?? 0) + 1);
-  return counts;
+  return countOf(tasks.flatMap(({ orderKey }) => orderKey ?? []));
 }
 
 /**

@@ -1,6 +1,7 @@
 // The invariants that the audit checks: every accepted task is in exactly one state at any time, and in exactly the
 // indexes of that state. docs/operations/guarantees.md shows INVARIANTS and RULES as tables.
 import type { StoredState } from '../../../../core/queue/task/rules/states.js';
+import type { RepairRequest } from '../../../../core/tasks/recovery/repair-store.js';
 
 /** The primary location of each state. A task may also be in secondary indexes, such as deadlines or retention. */
 export type MainPlace = 'open' | 'timers' | 'suspended' | 'line' | 'ready' | 'held' | 'outcome';
@@ -193,18 +194,7 @@ export interface Finding {
 
 /** The input of the functions in repair.ts. Each rechecks before it writes. */
 export type Repair =
-  | {
-      readonly do: 'mend';
-      readonly id: string;
-      readonly holder?: string;
-      readonly agent?: string;
-      readonly unique?: string;
-      readonly slot?: string;
-      readonly line?: string;
-      readonly dependency?: string;
-      readonly letter?: boolean;
-      readonly indexes?: boolean;
-    }
+  | ({ readonly do: 'mend' } & Omit<RepairRequest, 'redispatch'>)
   | { readonly do: 'sweep'; readonly queue: string }
   | { readonly do: 'rescue'; readonly holder: string }
   | { readonly do: 'hand_back'; readonly id: string; readonly holder: string; readonly token: number }
