@@ -8,9 +8,9 @@ const scripts = {
   setGates: loadScript('core/policies/breakers', 'set-gates'),
 };
 
-export function redisGates({ execute }: TaskConnection) {
+export function redisGates({ execute }: TaskConnection): GateStore {
   return {
-    async setGates(...[{ paused, breakers }]: Parameters<GateStore['setGates']>): Promise<void> {
+    async setGates({ paused, breakers }) {
       const states = breakers.flatMap(([name, state]) => [name, jsonForLua(state)]);
       await execute(scripts.setGates, [paused.length, ...paused, ...states]);
     },

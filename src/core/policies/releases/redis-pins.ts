@@ -1,10 +1,9 @@
 // The Redis implementation of pin-store.ts.
-import type { Reply } from '../../../base/redis/script.js';
-import { loadScript } from '../../../base/redis/script.js';
+import { loadScript, type Reply } from '../../../base/redis/script.js';
 import { readyTasks } from '../../queue/task/answers.js';
 import type { TaskConnection } from '../../queue/task/connection.js';
 import { writeVersion } from '../routing/names.js';
-import type { Repin, RepinAnswer } from './pin-store.js';
+import type { PinStore, RepinAnswer } from './pin-store.js';
 
 const FOLDER = 'core/policies/releases';
 const scripts = {
@@ -13,17 +12,17 @@ const scripts = {
   repin: loadScript(FOLDER, 'repin'),
 };
 
-export function redisPins({ execute }: TaskConnection) {
+export function redisPins({ execute }: TaskConnection): PinStore {
   return {
-    async rejectInput(id: string, token: number): Promise<boolean> {
+    async rejectInput(id, token) {
       return (await execute(scripts.rejectInput, [id, token])) === 1;
     },
 
-    async requireVersion(id: string, token: number, version: string): Promise<boolean> {
+    async requireVersion(id, token, version) {
       return (await execute(scripts.requireVersion, [id, token, writeVersion(version)])) === 1;
     },
 
-    async repin({ id, from = '', to = '', attempt }: Repin): Promise<RepinAnswer> {
+    async repin({ id, from = '', to = '', attempt }) {
       const [outcome, ready = []] = (await execute(scripts.repin, [id, from, to, attempt ?? ''])) as [
         RepinAnswer['outcome'],
         Reply?,

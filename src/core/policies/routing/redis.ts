@@ -1,15 +1,11 @@
 // The Redis implementation of store.ts.
 
 import { batchedOn } from '../../../base/redis/in-process.js';
-import type { Argument, Reply } from '../../../base/redis/script.js';
-import { loadReader, loadScript } from '../../../base/redis/script.js';
-import type { GrantReply, ReadyReply } from '../../queue/task/answers.js';
-import { grant, readyTask, readyTasks } from '../../queue/task/answers.js';
-import type { TaskConnection } from '../../queue/task/connection.js';
-import { BATCH } from '../../queue/task/connection.js';
-import type { PickCounts } from './pick-lists.js';
-import { NO_PICKS } from './pick-lists.js';
-import type { Openings, Picked, PickRequest, PickScope, RoutingStore } from './store.js';
+import { type Argument, loadReader, loadScript, type Reply } from '../../../base/redis/script.js';
+import { type GrantReply, grant, type ReadyReply, readyTask, readyTasks } from '../../queue/task/answers.js';
+import { BATCH, type TaskConnection } from '../../queue/task/connection.js';
+import { NO_PICKS, type PickCounts } from './pick-lists.js';
+import type { Picked, PickRequest, RoutingStore } from './store.js';
 
 const FOLDER = 'core/policies/routing';
 const scripts = {
@@ -18,7 +14,7 @@ const scripts = {
   countPicks: loadReader(FOLDER, 'count-picks'),
 };
 
-export function redisRouting({ redis, execute }: TaskConnection) {
+export function redisRouting({ redis, execute }: TaskConnection): RoutingStore {
   async function pickBatch(items: readonly PickRequest[]): Promise<(Picked | undefined)[]> {
     const args: Argument[] = [];
     for (const { holder, kind, priority, agent, capabilities, failing = [] } of items)
@@ -27,12 +23,12 @@ export function redisRouting({ redis, execute }: TaskConnection) {
   }
 
   return {
-    async setOpenings({ agent, instance, capabilities }: Openings): Promise<boolean> {
+    async setOpenings({ agent, instance, capabilities }) {
       const openings = capabilities.flatMap(({ name, slots, urgent, prefetch = 0 }) => [name, slots, urgent, prefetch]);
       return (await execute(scripts.setOpenings, [agent, instance, ...openings])) === 1;
     },
 
-    async countPicks({ agent, holder = '', capabilities }: PickScope): ReturnType<RoutingStore['countPicks']> {
+    async countPicks({ agent, holder = '', capabilities }) {
       return pickCounts(await execute(scripts.countPicks, [agent, holder, ...capabilities]));
     },
 

@@ -1,17 +1,22 @@
 // The Redis implementation of store.ts.
 
 import { batchedOn } from '../../../base/redis/in-process.js';
-import type { Argument, Reply } from '../../../base/redis/script.js';
-import { loadReader, loadScript } from '../../../base/redis/script.js';
-import type { Building, GrantReply, ReadyReply, Released } from '../task/answers.js';
-import { grant, readyTask, readyTasks, releasedTasks } from '../task/answers.js';
-import type { TaskConnection } from '../task/connection.js';
-import { BATCH } from '../task/connection.js';
+import { type Argument, loadReader, loadScript, type Reply } from '../../../base/redis/script.js';
+import {
+  type Building,
+  type GrantReply,
+  grant,
+  type ReadyReply,
+  type Released,
+  readyTask,
+  readyTasks,
+  releasedTasks,
+} from '../task/answers.js';
+import { BATCH, type TaskConnection } from '../task/connection.js';
 import type { SettleAnswer } from '../task/store-types.js';
-import type { Untrusted } from '../task/untrusted/contract.js';
 import { markJson } from '../task/untrusted/rules.js';
 import { addSettlement } from './settlement.js';
-import type { AttemptStore, CachedAnswer, CachedTask, ClaimAnswer, ClaimRequest, Settlement } from './store.js';
+import type { AttemptStore, CachedAnswer, ClaimAnswer, ClaimRequest, Settlement } from './store.js';
 
 const FOLDER = 'core/queue/attempt';
 const scripts = {
@@ -50,44 +55,42 @@ export function redisAttempts({ redis, execute }: TaskConnection) {
 
     settle: batchedOn(redis, BATCH, settleBatch),
 
-    async resumeCached({ id, token, holder, priority, drops }: CachedTask): Promise<CachedAnswer> {
+    async resumeCached({ id, token, holder, priority, drops }) {
       return cachedAnswer(id, await execute(scripts.resumeCached, [id, token, holder, priority ?? '', drops ? 1 : 0]));
     },
 
-    async progress(id: string, token: number, fraction: number, note: string | undefined): Promise<boolean> {
+    async progress(id, token, fraction, note) {
       return (await execute(scripts.progress, [id, token, fraction, note ?? ''])) === 1;
     },
 
-    async addToolError(id: string, token: number, line: string): Promise<boolean> {
+    async addToolError(id, token, line) {
       return (await execute(scripts.addToolError, [id, token, line])) === 1;
     },
 
-    async markUntrusted(id: string, token: number, mark: Untrusted): Promise<boolean> {
+    async markUntrusted(id, token, mark) {
       return (await execute(scripts.markUntrusted, [id, token, markJson(mark)])) === 1;
     },
 
-    async resetFailureCount(id: string, token: number): Promise<boolean> {
+    async resetFailureCount(id, token) {
       return (await execute(scripts.resetFailureCount, [id, token])) === 1;
     },
 
-    async extend(id: string, token: number, ms: number): Promise<boolean> {
+    async extend(id, token, ms) {
       return (await execute(scripts.extend, [id, token, Math.round(ms)])) === 1;
     },
 
-    async isStopping(id: string): Promise<boolean> {
+    async isStopping(id) {
       return (await execute(scripts.isStopping, [id])) === 1;
     },
 
-    async rescue(
-      ...[holder, maxLost, limit, spare, heartbeat]: Parameters<AttemptStore['rescue']>
-    ): ReturnType<AttemptStore['rescue']> {
+    async rescue(holder, maxLost, limit, spare, heartbeat) {
       const renewal = heartbeat === undefined ? [] : [heartbeat.leaseMs, ...heartbeat.holding];
       const reply = await execute(scripts.rescue, [holder, maxLost, limit, spare === true ? 1 : 0, ...renewal]);
       const { ready, ended, more } = releasedTasks(reply as Released);
       const suspects = ((reply as Reply[])[3] as [string, string][]).map(([id, capability]) => ({ id, capability }));
       return { rescued: ready, ended, more, ...(suspects.length > 0 && { suspects }) };
     },
-  };
+  } satisfies Partial<AttemptStore>;
 }
 
 function claimAnswer(id: string, reply: Reply): ClaimAnswer {

@@ -1,12 +1,11 @@
 // The Redis implementation of task-store.ts.
 
-import type { Reply } from '../../../base/redis/script.js';
-import { loadScript } from '../../../base/redis/script.js';
+import { loadScript, type Reply } from '../../../base/redis/script.js';
 import { unlessArchived } from '../../ports/archive/refusal.js';
 import { span } from '../submit/arguments.js';
 import { readyTasks } from '../task/answers.js';
 import type { TaskConnection } from '../task/connection.js';
-import type { DeadTaskStore, Redrive, RedriveAnswer, TaskDeath } from './task-store.js';
+import type { DeadTaskStore, RedriveAnswer } from './task-store.js';
 
 const FOLDER = 'core/queue/dead-letters';
 const scripts = {
@@ -19,7 +18,7 @@ const scripts = {
 
 export function redisDeadTasks({ execute }: TaskConnection, hasPostgres: boolean) {
   return {
-    async redrive(redrive: Redrive): Promise<RedriveAnswer> {
+    async redrive(redrive) {
       const { id, death, body, capability, assignedTo, unique, needsApproval, premises = [] } = redrive;
       const agent = assignedTo === null ? '-' : (assignedTo ?? '');
       const key = unique === undefined ? ['', ''] : [unique.digest, span(unique)];
@@ -36,7 +35,7 @@ export function redisDeadTasks({ execute }: TaskConnection, hasPostgres: boolean
       return redriveAnswer(unlessArchived(reply) as Reply[]);
     },
 
-    async retire(id: string, workflow: string): ReturnType<DeadTaskStore['retire']> {
+    async retire(id, workflow) {
       const [outcome, state] = (await execute(scripts.retire, [id, workflow])) as [
         'retired' | 'unknown' | 'not_dead',
         string,
@@ -44,23 +43,23 @@ export function redisDeadTasks({ execute }: TaskConnection, hasPostgres: boolean
       return outcome === 'not_dead' ? { outcome, state } : { outcome };
     },
 
-    async deleteRejected(id: string): Promise<boolean> {
+    async deleteRejected(id) {
       return (await execute(scripts.deleteRejected, [1, Number(hasPostgres), id])) === 1;
     },
 
-    async reserveDeadLetters(limit: number, inHand: readonly string[] = []): Promise<readonly TaskDeath[]> {
+    async reserveDeadLetters(limit, inHand = []) {
       const found = (await execute(scripts.reserveDeadLetters, [limit, ...inHand])) as [string, number, 0 | 1][];
       return found.map(([id, death, isRetired]) => (isRetired === 1 ? { id, death, isRetired: true } : { id, death }));
     },
 
-    async markDeadLettersPublished(deaths: readonly TaskDeath[]): Promise<void> {
+    async markDeadLettersPublished(deaths) {
       if (deaths.length > 0)
         await execute(
           scripts.markDeadLettersPublished,
           deaths.flatMap(({ id, death, isRetired }) => [id, death, isRetired ? 1 : 0]),
         );
     },
-  };
+  } satisfies Partial<DeadTaskStore>;
 }
 
 function redriveAnswer([outcome, ...rest]: Reply[]): RedriveAnswer {

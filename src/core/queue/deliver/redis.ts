@@ -1,8 +1,7 @@
 // The Redis implementation of store.ts.
 
 import type { PriorityClass } from '../../../base/priority.js';
-import type { Argument, Reply } from '../../../base/redis/script.js';
-import { loadScript } from '../../../base/redis/script.js';
+import { type Argument, loadScript, type Reply } from '../../../base/redis/script.js';
 import { CHUNK_TASKS } from '../submit/arguments.js';
 import { readyTask } from '../task/answers.js';
 import type { TaskConnection } from '../task/connection.js';
@@ -14,9 +13,9 @@ const scripts = {
   due: loadScript(FOLDER, 'due'),
 };
 
-export function redisDispatch({ execute }: TaskConnection) {
+export function redisDispatch({ execute }: TaskConnection): DispatchStore {
   return {
-    async dispatched(tasks: Parameters<DispatchStore['dispatched']>[0], recheckMs: number): Promise<void> {
+    async dispatched(tasks, recheckMs) {
       for (let from = 0; from < tasks.length; from += CHUNK_TASKS) {
         const args: Argument[] = [recheckMs];
         for (const task of tasks.slice(from, from + CHUNK_TASKS)) {
@@ -27,7 +26,7 @@ export function redisDispatch({ execute }: TaskConnection) {
       }
     },
 
-    async due(limit: number): ReturnType<DispatchStore['due']> {
+    async due(limit) {
       type Row = [Reply, number, number, number, number, number, PriorityClass?];
       const replies = (await execute(scripts.due, [limit])) as Row[];
       return replies.map(([task, confirmed, checks, overtakenByMs, isRecent, isRequeued, queuedIn]) => ({

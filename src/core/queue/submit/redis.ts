@@ -1,20 +1,17 @@
 // The Redis implementation of store.ts.
 
 import { batchedOn } from '../../../base/redis/in-process.js';
-import type { Argument, Reply } from '../../../base/redis/script.js';
-import { loadReader, loadScript } from '../../../base/redis/script.js';
+import { type Argument, loadReader, loadScript, type Reply } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { unlessArchived } from '../../ports/archive/refusal.js';
-import type { Released } from '../task/answers.js';
-import { readyTasks, releasedTasks } from '../task/answers.js';
-import type { TaskConnection } from '../task/connection.js';
-import { BATCH } from '../task/connection.js';
+import { type Released, readyTasks, releasedTasks } from '../task/answers.js';
+import { BATCH, type TaskConnection } from '../task/connection.js';
 import type { QueueStore } from '../task/store.js';
 import type { TaskUpkeepStore } from '../timers/store.js';
 import { fullAnswer, refusedAnswer, submitAnswer } from './answers.js';
 import { acceptedTask, chunkRun, lineageArgument, runHead } from './arguments.js';
 import { validateAddition } from './rules/graph.js';
-import type { NewRun, NewTask, SubmitContext, SubmitRunAnswer } from './store.js';
+import type { NewTask, SubmitContext } from './store.js';
 
 const FOLDER = 'core/queue/submit';
 const scripts = {
@@ -54,7 +51,7 @@ export function redisNewTasks({ redis, keys, execute }: TaskConnection, { releas
     submit: (task: NewTask, context: SubmitContext, digest: string, assigns?: boolean) =>
       submit({ task, context, digest, assigns }).then((reply) => submitAnswer(unlessArchived(reply), task, context)),
 
-    async submitRun(run: NewRun, context: SubmitContext): Promise<SubmitRunAnswer> {
+    async submitRun(run, context) {
       if (run.append) validateAddition(run.tasks);
       const chunks = chunkRun(run.tasks);
       const send = async (i: number): Promise<Reply[]> => {
@@ -106,23 +103,23 @@ export function redisNewTasks({ redis, keys, execute }: TaskConnection, { releas
       }
     },
 
-    async uniqueHolder(id: string, digest: string): Promise<string | undefined> {
+    async uniqueHolder(id, digest) {
       return ((await execute(scripts.uniqueHolder, [id, digest])) as string) || undefined;
     },
 
-    async hasOrderKey(_id: string, key: string): Promise<boolean> {
+    async hasOrderKey(_id, key) {
       return (await withStoreErrors(() => redis.exists(keys.orderQueue(key)))) === 1;
     },
 
-    async giveUpOrder(id: string): ReturnType<QueueStore['giveUpOrder']> {
+    async giveUpOrder(id) {
       return readyTasks(await execute(scripts.giveUpOrder, [id]));
     },
 
-    async survivorOf(id: string): Promise<string | undefined> {
+    async survivorOf(id) {
       return ((await execute(scripts.survivorOf, [id])) as string) || undefined;
     },
 
-    placeInOrder(id: string, key: string): ReturnType<QueueStore['placeInOrder']> {
+    placeInOrder(id, key) {
       const queue = keys.orderQueue(key);
       return withStoreErrors(async () => {
         const [ahead, [head]] = await Promise.all([redis.zrank(queue, id), redis.zrange(queue, 0, '0')]);
@@ -130,12 +127,12 @@ export function redisNewTasks({ redis, keys, execute }: TaskConnection, { releas
       }, 'placeInOrder');
     },
 
-    async missing(ids: readonly string[]): Promise<readonly string[]> {
+    async missing(ids) {
       if (ids.length === 0) return [];
       const there = await withStoreErrors(() => redis.exists(ids.map((id) => keys.task(id))), 'missing');
       if (there === ids.length) return [];
       const each = await withStoreErrors(() => Promise.all(ids.map((id) => redis.exists(keys.task(id)))), 'missing');
       return ids.filter((_, i) => each[i] === 0);
     },
-  };
+  } satisfies Partial<QueueStore>;
 }

@@ -2,11 +2,9 @@
 import { scanMembers } from '../../../base/redis/scan-members.js';
 import { loadScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
-import type { Purge, Reviewed } from '../../ports/retention/contract.js';
-import type { Released } from '../task/answers.js';
-import { releasedTasks } from '../task/answers.js';
+import { type Released, releasedTasks } from '../task/answers.js';
 import type { TaskConnection } from '../task/connection.js';
-import type { EndedRun, ReleaseAnswer } from './store.js';
+import type { ReleaseAnswer, TaskUpkeepStore } from './store.js';
 
 const FOLDER = 'core/queue/timers';
 const scripts = {
@@ -22,21 +20,21 @@ const PURGE_BATCH_SIZE = 250;
 
 export function redisUpkeep({ redis, keys, execute }: TaskConnection, hasPostgres: boolean) {
   return {
-    async release(limit: number, assigns = false): Promise<ReleaseAnswer> {
+    async release(limit, assigns = false) {
       return releaseAnswer(
         (await execute(scripts.release, [limit, assigns ? 1 : 0])) as Parameters<typeof releaseAnswer>[0],
       );
     },
 
-    async popFinishedRuns(limit: number): Promise<readonly EndedRun[]> {
+    async popFinishedRuns(limit) {
       return ((await execute(scripts.popFinishedRuns, [limit])) as string[]).map((ending) => JSON.parse(ending));
     },
 
-    async expire(limit: number): Promise<number> {
+    async expire(limit) {
       return (await execute(scripts.expire, [limit, Number(hasPostgres)])) as number;
     },
 
-    async *review(purge?: Purge): AsyncGenerator<Reviewed> {
+    async *review(purge) {
       const terms = [purge?.before ?? '', purge?.dryRun ? 1 : 0, ` ${purge?.drained?.join(' ') ?? ''} `];
       for await (const ids of scanMembers(redis, keys.retention)) {
         while (ids.length > 0) {
@@ -59,7 +57,7 @@ export function redisUpkeep({ redis, keys, execute }: TaskConnection, hasPostgre
       const [all, finished] = await withStoreErrors(count, 'review');
       yield { kept: { unfinished: Math.max(0, all - finished) } };
     },
-  };
+  } satisfies Partial<TaskUpkeepStore>;
 }
 
 function releaseAnswer([ready, ended, more, nextInMs]: [...Released, nextInMs: number]): ReleaseAnswer {

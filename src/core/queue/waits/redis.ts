@@ -2,13 +2,11 @@
 
 import type { Redis } from 'ioredis';
 import { Channels } from '../../../base/redis/channels.js';
-import type { Reply } from '../../../base/redis/script.js';
-import { loadReader, loadScript } from '../../../base/redis/script.js';
-import type { Cancel } from '../../../base/time/clock.js';
+import { loadReader, loadScript, type Reply } from '../../../base/redis/script.js';
 import { CHUNK_TASKS } from '../submit/arguments.js';
 import { readyTasks } from '../task/answers.js';
 import type { TaskConnection } from '../task/connection.js';
-import type { StoreNotice, TaskReader, TaskTimes, TaskWaitStore } from './store.js';
+import type { StoreNotice, TaskTimes, TaskWaitStore } from './store.js';
 
 const FOLDER = 'core/queue/waits';
 const scripts = {
@@ -32,15 +30,15 @@ export function redisWaits({ keys, execute, batched }: TaskConnection, subscribe
   const watch = batched(scripts.watch);
 
   return {
-    async resumeFor(target: string): ReturnType<TaskWaitStore['resumeFor']> {
+    async resumeFor(target) {
       return readyTasks(await execute(scripts.resumeFor, [target]));
     },
 
-    async wake(id: string, target = ''): ReturnType<TaskWaitStore['wake']> {
+    async wake(id, target = '') {
       return readyTasks(await execute(scripts.wake, [id, target]));
     },
 
-    async taskTimes(ids: readonly string[], reader?: TaskReader): ReturnType<TaskWaitStore['taskTimes']> {
+    async taskTimes(ids, reader) {
       const replies: Reply[] = [];
       for (let from = 0; from < ids.length; from += CHUNK_TASKS) {
         const args = [reader?.id ?? '', reader?.instance ?? '', ...ids.slice(from, from + CHUNK_TASKS)];
@@ -49,22 +47,22 @@ export function redisWaits({ keys, execute, batched }: TaskConnection, subscribe
       return replies.map(taskTimes);
     },
 
-    async waitOf(id: string, maxTargets: number): ReturnType<TaskWaitStore['waitOf']> {
+    async waitOf(id, maxTargets) {
       const [any, targets] = (await execute(scripts.waitOf, [id, maxTargets])) as [number?, string[]?];
       return targets === undefined ? undefined : { targets: targets.sort(), any: any === 1 };
     },
 
-    async watch(id: string, watcher: string): ReturnType<TaskWaitStore['watch']> {
+    async watch(id, watcher) {
       const [outcome, ending] = (await watch([id, watcher])) as [string, string];
       if (outcome === 'final') return JSON.parse(ending);
       if (outcome === 'run') return { run: id, status: ending as 'completed' | 'failed' };
       return outcome as 'pending' | 'unknown';
     },
 
-    onNotice(instance: string, listener: (notice: StoreNotice) => void): Promise<Cancel> {
+    onNotice(instance, listener) {
       return notices.listen(keys.instanceChannel(instance), listener);
     },
-  };
+  } satisfies Partial<TaskWaitStore>;
 }
 
 /** One item of the reply of task-times.lua. */

@@ -1,15 +1,12 @@
 // The Redis implementation of store.ts.
 
 import type { PriorityClass } from '../../../base/priority.js';
-import type { Reply } from '../../../base/redis/script.js';
-import { loadScript } from '../../../base/redis/script.js';
+import { loadScript, type Reply } from '../../../base/redis/script.js';
 import { asSelected } from '../../queue/graph/cancellation/redis.js';
-import type { AsSelected } from '../../queue/graph/cancellation/store.js';
 import { readyTask, readyTasks } from '../../queue/task/answers.js';
 import type { TaskConnection } from '../../queue/task/connection.js';
-import type { ApprovalAnswer } from '../../queue/task/store-types.js';
 import { answerFields } from '../rules/approvals.js';
-import type { ApprovalAnswered, BacklogAnswer, PriorityAnswer, TaskControlStore, TaskMove } from './store.js';
+import type { ApprovalAnswered, BacklogAnswer, PriorityAnswer, TaskControlStore } from './store.js';
 
 const FOLDER = 'core/tasks/control';
 const scripts = {
@@ -24,25 +21,25 @@ function backlogAnswer(reply: Reply): BacklogAnswer {
   return { outcome, ready: readyTasks(ready) };
 }
 
-export function redisControl({ execute, batched }: TaskConnection) {
+export function redisControl({ execute, batched }: TaskConnection): TaskControlStore {
   // The calls that a repair makes for each task.
   const move = batched(scripts.move);
   const runNow = batched(scripts.runNow);
 
   return {
-    async setPriority(id: string, priority: PriorityClass): ReturnType<TaskControlStore['setPriority']> {
+    async setPriority(id, priority) {
       return priorityAnswer(await execute(scripts.setPriority, [id, priority]));
     },
 
-    async move({ id, judgedBody, capability, body, ...conditions }: TaskMove): Promise<BacklogAnswer> {
+    async move({ id, judgedBody, capability, body, ...conditions }) {
       return backlogAnswer(await move([id, judgedBody, capability, body, ...asSelected(conditions)]));
     },
 
-    async runNow(id: string, conditions: AsSelected = {}): Promise<BacklogAnswer> {
+    async runNow(id, conditions = {}) {
       return backlogAnswer(await runNow([id, ...asSelected(conditions)]));
     },
 
-    async approve(id: string, given: ApprovalAnswer = {}): Promise<ApprovalAnswered> {
+    async approve(id, given = {}) {
       const shown = [given.question, given.risk, given.decision].map((value) => JSON.stringify(value) ?? '');
       const args = [id, given.key ?? '', given.refuse === true ? 1 : 0, answerFields(given), ...shown];
       if (given.isByAgent === true) args.push(1);

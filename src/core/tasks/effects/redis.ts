@@ -1,7 +1,6 @@
 // The Redis implementation of store.ts.
 
-import type { Reply } from '../../../base/redis/script.js';
-import { jsonForLua, loadScript } from '../../../base/redis/script.js';
+import { jsonForLua, loadScript, type Reply } from '../../../base/redis/script.js';
 import { readyTasks } from '../../queue/task/answers.js';
 import type { TaskConnection } from '../../queue/task/connection.js';
 import { MAX_CALL_RECORDS, MAX_EFFECTS } from '../../queue/task/rules/reserved-keys.js';
@@ -11,15 +10,9 @@ import type {
   AwaitedTask,
   EffectStore,
   FollowedEnds,
-  FollowRequest,
-  HandoffAnswer,
   HandoffAnswered,
-  HandoffRecorded,
-  HandoffRequest,
-  Observation,
   Observed,
   ObservedTask,
-  OnceAnswer,
   Transfer,
 } from './store.js';
 
@@ -47,18 +40,18 @@ export function redisEffects({ execute, batched }: TaskConnection) {
   const follow = batched(scripts.follow);
 
   return {
-    async once(...[id, token, key, result]: Parameters<EffectStore['once']>): Promise<OnceAnswer> {
+    async once(id, token, key, result) {
       const args = [id, token, key, result ?? '', MAX_EFFECTS, MAX_CALL_RECORDS];
       const [outcome, kept] = (await once(args)) as [string, string];
       if (outcome === 'kept') return { outcome, result: kept };
       return { outcome: outcome as 'none' | 'recorded' | 'full' | 'stale' };
     },
 
-    async forget(id: string, effectKeys: readonly string[]): Promise<void> {
+    async forget(id, effectKeys) {
       await forget([id, ...effectKeys]);
     },
 
-    async observe(observation: Observation): Promise<Observed> {
+    async observe(observation) {
       const { id, token, tasks = [], keys: effectKeys = [], approvals, withdrawn, pins, agentRelease } = observation;
       const list = approvals === undefined ? '' : requestList(approvals);
       const requested =
@@ -77,11 +70,11 @@ export function redisEffects({ execute, batched }: TaskConnection) {
       return observed(await observe(args));
     },
 
-    async follow({ reader, ids, cursor = '' }: FollowRequest): ReturnType<EffectStore['follow']> {
+    async follow({ reader, ids, cursor = '' }) {
       return followedEnds(await follow([reader, cursor, ...ids]), ids);
     },
 
-    async handOff({ id, token, maxHandoffs, request, transfer }: HandoffRequest): Promise<HandoffRecorded> {
+    async handOff({ id, token, maxHandoffs, request, transfer }) {
       const how = [transfer?.answer ?? '', ...transferArguments(transfer)];
       const [outcome, number] = (await execute(scripts.handOff, [id, token, maxHandoffs, request, ...how])) as [
         string,
@@ -90,12 +83,12 @@ export function redisEffects({ execute, batched }: TaskConnection) {
       return outcome === 'noted' ? { outcome, number } : { outcome: outcome as 'stale' | 'full' };
     },
 
-    async answerHandoff({ id, number, answer, transfer }: HandoffAnswer): Promise<HandoffAnswered> {
+    async answerHandoff({ id, number, answer, transfer }) {
       const how = [transfer === undefined ? 0 : 1, ...transferArguments(transfer)];
       const [outcome, ready] = (await execute(scripts.answerHandoff, [id, number, answer, ...how])) as [string, Reply];
       return { outcome: outcome as HandoffAnswered['outcome'], ready: readyTasks(ready) };
     },
-  };
+  } satisfies Partial<EffectStore>;
 }
 
 /** The reply of observe.lua. */

@@ -14,19 +14,12 @@ import { LOCKS_PLACE } from '../../policies/limits/uses.js';
 import { isConfirmed } from '../../queue/deliver/rules/outbox.js';
 import type { TaskConnection } from '../../queue/task/connection.js';
 import { EPOCH } from '../../queue/task/keys.js';
-import {
-  MAX_LINKS,
-  type RunCursor,
-  type StoredHandoff,
-  type TaskCursor,
-  type TreePage,
-  type TreeQuery,
-} from '../../queue/task/lookup.js';
+import { MAX_LINKS, type RunCursor, type StoredHandoff, type TaskCursor } from '../../queue/task/lookup.js';
 import { RUN_PATTERN } from '../../queue/task/rules/of-pattern.js';
 import { splitLines } from '../../queue/task/rules/tool-errors.js';
 import type { Expiring, Overdue } from '../../queue/timers/store.js';
 import type { TaskStore } from '../../stores.js';
-import type { PastAttempt, Run, Task, TaskOutcome, TaskState } from '../contract.js';
+import type { Task, TaskOutcome, TaskState } from '../contract.js';
 import { answerKeysIn, QUESTION } from '../rules/approvals.js';
 import { readApprovals } from './approvals.js';
 import { indexedTenant, runPages, taskPages } from './pages.js';
@@ -52,8 +45,6 @@ import {
   type PagedTask,
   type PageFilter,
   type QueuedTask,
-  type RunFilter,
-  type RunPage,
   type TaskFilter,
   type TaskPage,
 } from './store.js';
@@ -328,33 +319,33 @@ export function taskQueries(connection: TaskConnection) {
       query('runningAttempt', () => reader.runningAttempts(ids)),
     ),
 
-    question(id: string, approval: string): Promise<string | undefined> {
+    question(id, approval) {
       return query('question', async () => {
         const asked = await redis.hget(keys.once(id), QUESTION + approval);
         return asked === null ? undefined : JSON.parse(asked);
       });
     },
 
-    answerKeys(id: string): Promise<readonly string[]> {
+    answerKeys(id) {
       // HRANDFIELD returns every field of a smaller hash. Unlike HKEYS, the Redis users of agents may run it.
       return query('answerKeys', async () =>
         answerKeysIn((await redis.hrandfield(keys.once(id), MAX_EFFECT_KEYS)) as string[]),
       );
     },
 
-    effects(id: string): Promise<ReadonlyMap<string, string>> {
+    effects(id) {
       return scanHash(redis, keys.once(id));
     },
 
-    async body(id: string): Promise<string | undefined> {
+    async body(id) {
       return (await readBody(id)) ?? undefined;
     },
 
-    history(id: string): Promise<readonly PastAttempt[]> {
+    history(id) {
       return query('history', async () => (await redis.lrange(keys.history(id), 0, '-1')).map(toPastAttempt));
     },
 
-    handoffs(id: string): Promise<readonly StoredHandoff[]> {
+    handoffs(id) {
       return query('handoffs', async () => {
         const read = async (): Promise<StoredHandoff[]> => {
           const stored = await redis.hgetall(keys.handoffs(id));
@@ -380,11 +371,11 @@ export function taskQueries(connection: TaskConnection) {
       });
     },
 
-    approvals(...args: Parameters<TaskStore['approvals']>): ReturnType<TaskStore['approvals']> {
+    approvals(...args) {
       return readApprovals(connection, ...args);
     },
 
-    unpublishedDeadLetters(among?: readonly string[]): Promise<readonly string[]> {
+    unpublishedDeadLetters(among) {
       return query('unpublishedDeadLetters', async () => {
         const key = keys.burying;
         if (among === undefined) return redis.zrange(key, 0, '-1');
@@ -398,11 +389,11 @@ export function taskQueries(connection: TaskConnection) {
       });
     },
 
-    held(holder: string): Promise<readonly string[]> {
+    held(holder) {
       return query('held', () => redis.smembers(keys.held(holder)));
     },
 
-    token(...[id, holder, wanted = 'running', begun]: Parameters<TaskStore['token']>): ReturnType<TaskStore['token']> {
+    token(id, holder, wanted = 'running', begun) {
       return query('token', async () => {
         const names = [TASK.state, TASK.holder, TASK.token, TASK.began_with].map((field) => field.stored);
         const [state, by, token, beganWith] = await redis.hmget(keys.task(id), ...names);
@@ -413,7 +404,7 @@ export function taskQueries(connection: TaskConnection) {
       });
     },
 
-    findRun(id: string): Promise<Run | undefined> {
+    findRun(id) {
       return query('findRun', async () => {
         const run = readHash(RUN, await redis.hgetall(keys.run(id)));
         if (run.state !== undefined) return toRun(id, run);
@@ -422,7 +413,7 @@ export function taskQueries(connection: TaskConnection) {
       });
     },
 
-    runs(filter: RunFilter, from?: RunCursor): Promise<RunPage> {
+    runs(filter, from) {
       return query('runs', async () => {
         const runs: ListedRun[] = [];
         let seen = 0;
@@ -448,15 +439,15 @@ export function taskQueries(connection: TaskConnection) {
       });
     },
 
-    list(filter: TaskFilter): Promise<readonly Task[]> {
+    list(filter) {
       return query('list', () => search(filter, async (found) => reader.load(found.map(({ task }) => task.id))));
     },
 
-    outlines(filter: TaskFilter): Promise<readonly Task[]> {
+    outlines(filter) {
       return query('outlines', () => search(filter, async (found) => found.map(({ task }) => task)));
     },
 
-    page(filter: PageFilter, from?: TaskCursor): Promise<TaskPage> {
+    page(filter, from) {
       return query('page', async () => {
         const wanted: PagedTask[] = [];
         const { text: _, ...rest } = filter;
@@ -502,19 +493,19 @@ export function taskQueries(connection: TaskConnection) {
       });
     },
 
-    treeTasks(root: string, page: TreeQuery): Promise<TreePage> {
+    treeTasks(root, page) {
       return query('treeTasks', () => readTree(redis, keys, root, page));
     },
 
-    findTreeTasks(ids: readonly string[]): ReturnType<TaskStore['findTreeTasks']> {
+    findTreeTasks(ids) {
       return query('findTreeTasks', () => findTreeTasks(redis, keys, ids));
     },
 
-    runsInTree(root: string, runs: readonly string[]): Promise<readonly string[]> {
+    runsInTree(root, runs) {
       return query('runsInTree', () => runsInTree(redis, keys, root, runs));
     },
 
-    readyTasks(limit: number): ReturnType<TaskStore['readyTasks']> {
+    readyTasks(limit) {
       return query('readyTasks', async () => {
         const found: QueuedTask[] = [];
         for (const priority of CLASSES) {
@@ -537,7 +528,7 @@ export function taskQueries(connection: TaskConnection) {
       });
     },
 
-    dependencies(id: string): Promise<Readonly<Record<string, TaskOutcome>>> {
+    dependencies(id) {
       return query('dependencies', async () => {
         const { run } = splitTaskId(id);
         const names = (await redis.lrange(keys.after(id), 0, -1)).map((entry) => entry.slice(2));
@@ -553,7 +544,7 @@ export function taskQueries(connection: TaskConnection) {
       });
     },
 
-    attemptTrace(id: string): ReturnType<TaskStore['attemptTrace']> {
+    attemptTrace(id) {
       return query('attemptTrace', async () => {
         const { run } = splitTaskId(id);
         const [[deaths, moves], after] = await Promise.all([
@@ -567,7 +558,7 @@ export function taskQueries(connection: TaskConnection) {
       });
     },
 
-    counts(): ReturnType<TaskStore['counts']> {
+    counts() {
       return query('counts', async () => {
         const instances = await redis.zrange(keys.instances, 0, '-1');
         const pipeline = redis.pipeline().zcard(keys.timers);
@@ -578,7 +569,7 @@ export function taskQueries(connection: TaskConnection) {
       });
     },
 
-    underway(): ReturnType<TaskStore['underway']> {
+    underway() {
       return query('underway', async () => {
         const types = new Map<string, string>();
         // Scan in pages, so that 100,000 runs do not block Redis.
@@ -599,7 +590,7 @@ export function taskQueries(connection: TaskConnection) {
       });
     },
 
-    overdue(graceMs: number, limit: number): Promise<readonly (Overdue | Expiring)[]> {
+    overdue(graceMs, limit) {
       return query('overdue', async () => {
         const now = await storeTime();
         const found: (Overdue | Expiring)[] = [];
@@ -629,7 +620,7 @@ export function taskQueries(connection: TaskConnection) {
         return found.slice(0, limit);
       });
     },
-  };
+  } satisfies Partial<TaskStore>;
 }
 
 /** Runs a query, converting connection errors to STORE_UNAVAILABLE. */

@@ -6,16 +6,8 @@ import type { TaskConnection } from '../../queue/task/connection.js';
 import { EPOCH } from '../../queue/task/keys.js';
 import type { TaskStore } from '../../stores.js';
 import type { TaskState } from '../contract.js';
-import type { TaskCount } from '../queries/store.js';
 import { completeIndexes, reindex } from './reindex.js';
-import type {
-  DataLossCheck,
-  RecountAnswer,
-  RecountRequest,
-  RepairAnswer,
-  RepairRequest,
-  TaskRepair,
-} from './repair-store.js';
+import type { DataLossCheck, RecountAnswer } from './repair-store.js';
 
 const FOLDER = 'core/tasks/recovery';
 const scripts = {
@@ -38,11 +30,11 @@ export function taskRepairs(connection: TaskConnection) {
   }
 
   return {
-    completeIndexes(...args: Parameters<TaskStore['completeIndexes']>): Promise<number> {
+    completeIndexes(...args) {
       return completeIndexes(connection, ...args);
     },
 
-    async countTasks(run: string): Promise<readonly TaskCount[]> {
+    async countTasks(run) {
       const counts = new Map<string, { capability: string; status: TaskState; tasks: number }>();
       for (let first = 0; ; first += COUNT_BATCH_SIZE) {
         const reply = await execute(scripts.countTasks, [run, first, first + COUNT_BATCH_SIZE - 1]);
@@ -54,7 +46,7 @@ export function taskRepairs(connection: TaskConnection) {
       }
     },
 
-    async repair({ id, holder, agent, unique, slot, line, dependency, ...is }: RepairRequest): Promise<RepairAnswer> {
+    async repair({ id, holder, agent, unique, slot, line, dependency, ...is }) {
       const args = [id, holder ?? '', agent ?? '', dependency ?? '', is.redispatch === true ? 1 : 0, unique ?? ''];
       args.push(slot ?? '', line ?? '', is.letter === true ? 1 : 0);
       const [done, ready] = (await execute(scripts.repair, args)) as [string[], Reply];
@@ -62,14 +54,12 @@ export function taskRepairs(connection: TaskConnection) {
       return { done, ready: readyTasks(ready) };
     },
 
-    async recount({ run, seen, counted }: RecountRequest): Promise<RecountAnswer> {
+    async recount({ run, seen, counted }) {
       const args = [seen, counted].flatMap(({ total, done, failed }) => [total, done, failed]);
       return (await execute(scripts.recount, [run, ...args])) as RecountAnswer;
     },
 
-    async detectDataLoss(
-      ...[manager, last, next]: Parameters<TaskRepair['detectDataLoss']>
-    ): ReturnType<TaskRepair['detectDataLoss']> {
+    async detectDataLoss(manager, last, next) {
       const args = [manager, await runId(), last ?? '', next];
       const [epoch, cause, until] = (await execute(scripts.detectDataLoss, args)) as [number, string, string];
       return {
@@ -79,15 +69,13 @@ export function taskRepairs(connection: TaskConnection) {
       };
     },
 
-    async lastDataLoss(): Promise<number> {
+    async lastDataLoss() {
       return Number(await withStoreErrors(() => redis.hget(keys.epoch, EPOCH.noticed_at.stored), 'epoch'));
     },
 
-    async reconcile(
-      ...[until, recheckMs, limit]: Parameters<TaskRepair['reconcile']>
-    ): ReturnType<TaskRepair['reconcile']> {
+    async reconcile(until, recheckMs, limit) {
       const [count, more] = (await execute(scripts.reconcile, [until, recheckMs, limit])) as [number, number];
       return { count, more: more === 1 };
     },
-  };
+  } satisfies Partial<TaskStore>;
 }

@@ -1,24 +1,11 @@
 // The cancellation methods of the Redis QueueStore. cancel-marks.lua describes the stored form of a mark.
 
-import type { Argument, Reply } from '../../../../base/redis/script.js';
-import { jsonForLua, loadScript } from '../../../../base/redis/script.js';
+import { type Argument, jsonForLua, loadScript, type Reply } from '../../../../base/redis/script.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
-import type { Released } from '../../task/answers.js';
-import { releasedTasks } from '../../task/answers.js';
+import { type Released, releasedTasks } from '../../task/answers.js';
 import type { TaskConnection } from '../../task/connection.js';
-import type { StoredState } from '../../task/rules/states.js';
-import { cancelError } from '../../task/rules/states.js';
-import type {
-  AsSelected,
-  CancelAnswer,
-  CancellationStore,
-  CancelMark,
-  CancelOptions,
-  CoveredTask,
-  MarkAnswer,
-  MarkRequest,
-  Sweep,
-} from './store.js';
+import { cancelError, type StoredState } from '../../task/rules/states.js';
+import type { AsSelected, CancellationStore, CancelMark, CancelOptions, CoveredTask, MarkAnswer } from './store.js';
 
 const FOLDER = 'core/queue/graph/cancellation';
 const scripts = {
@@ -47,7 +34,7 @@ export function taskCancellation({ redis, keys, execute, batched }: TaskConnecti
   const cancel = batched(scripts.cancel);
 
   return {
-    async cancel(id: string, how: CancelOptions): Promise<CancelAnswer> {
+    async cancel(id, how) {
       const error = JSON.stringify(cancelError(id, how));
       const args = [
         id,
@@ -78,27 +65,27 @@ export function taskCancellation({ redis, keys, execute, batched }: TaskConnecti
       };
     },
 
-    async expectChildren(id: string): Promise<void> {
+    async expectChildren(id) {
       await execute(scripts.expect, [id]);
     },
 
-    async markCancelled({ id, isRun, by }: MarkRequest): Promise<MarkAnswer> {
+    async markCancelled({ id, isRun, by }) {
       const reply = await execute(scripts.mark, [id, isRun ? 1 : 0, by]);
       const [outcome, root, mark] = reply as [MarkAnswer['outcome'], string, string];
       return outcome === 'marked' ? { outcome, root, mark: markOf(mark) } : { outcome };
     },
 
-    async copyMarks(root: string, marks: readonly CancelMark[]): Promise<void> {
+    async copyMarks(root, marks) {
       for (let from = 0; from < marks.length; from += BATCH)
         await sweeps('copy', root, ...marks.slice(from, from + BATCH).map(markText));
     },
 
-    async marks(root: string): Promise<readonly CancelMark[]> {
+    async marks(root) {
       const stored = await withStoreErrors(() => redis.hgetall(keys.cancelled(root)), 'marks');
       return Object.values(stored).map(markOf);
     },
 
-    async covered(root: string, ids: readonly string[]): Promise<readonly CoveredTask[]> {
+    async covered(root, ids) {
       const found: CoveredTask[] = [];
       for (let from = 0; from < ids.length; from += BATCH) {
         const reply = await execute(scripts.covered, [root, ...ids.slice(from, from + BATCH)]);
@@ -108,16 +95,16 @@ export function taskCancellation({ redis, keys, execute, batched }: TaskConnecti
       return found;
     },
 
-    async postponeSweep(root: string): Promise<void> {
+    async postponeSweep(root) {
       await sweeps('postpone', root);
     },
 
-    async dueSweeps(limit: number): Promise<readonly Sweep[]> {
+    async dueSweeps(limit) {
       const [until, roots] = (await sweeps('due', limit)) as [number, string[]];
       return roots.map((root) => ({ root, until }));
     },
 
-    async finishSweep({ root, until }: Sweep, keepsMarks: boolean): Promise<void> {
+    async finishSweep({ root, until }, keepsMarks) {
       await sweeps('finish', root, until, keepsMarks ? 1 : 0);
     },
   };
