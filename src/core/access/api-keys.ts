@@ -3,8 +3,7 @@
 
 import { InvalidInput } from '../../base/errors/errors.js';
 import { agentName } from '../../base/names.js';
-import type { Clock, Names } from '../../base/time/clock.js';
-import { isoTime } from '../../base/time/clock.js';
+import { type Clock, isoTime, type Names } from '../../base/time/clock.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Journal } from '../journal/store.js';
 import { MAX_CAPABILITIES } from '../registry/contract.js';

@@ -1,4 +1,6 @@
 // Lets a writer wait until its entry is stored, without making its work depend on PostgreSQL.
+
+import { unlessLate } from '../../base/async/within.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
 
 const MAX_WAIT_MS = 2000;
@@ -17,13 +19,9 @@ export function flusher(drain: () => Promise<void>, clock: Clock = systemClock):
     const drained = drain().catch(() => {
       pausedUntil = clock.monotonic() + PAUSE_MS;
     });
-    await new Promise<void>((resolve) => {
-      const cancel = clock.after(MAX_WAIT_MS, () => {
-        overdue += 1;
-        void drained.then(() => (overdue -= 1));
-        resolve();
-      });
-      void drained.then(cancel).then(resolve);
+    await unlessLate(clock, MAX_WAIT_MS, drained, () => {
+      overdue += 1;
+      void drained.then(() => (overdue -= 1));
     });
   };
 }

@@ -135,10 +135,6 @@ export class Registry implements Service {
     return this.#view.size;
   }
 
-  isPaused(capability: string): boolean {
-    return this.#view.paused.has(capability);
-  }
-
   get freshness(): Freshness {
     return this.#failing ? { stale: true, since: this.#knownAt } : { stale: false };
   }

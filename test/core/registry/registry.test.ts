@@ -127,15 +127,13 @@ describe('the live view', () => {
     await registry.stop();
   });
 
-  it('knows which queues are paused', async () => {
+  it('announces the queues that are paused and resumed', async () => {
     const { registry, other, told } = await aRegistry();
     await other.setPaused('deploy', true);
     await registry.start();
-    expect(registry.isPaused('deploy')).toBe(true);
     await other.setPaused('deploy', false);
     await other.setPaused('code-review', true);
     await settled();
-    expect([registry.isPaused('deploy'), registry.isPaused('code-review')]).toEqual([false, true]);
     expect(told('queue.paused', 'queue.resumed').map(({ event }) => event)).toEqual(['queue.resumed', 'queue.paused']);
     await registry.stop();
   });

@@ -50,11 +50,6 @@ export class FeedReader {
     this.#deps = deps;
   }
 
-  /** The number of readers. */
-  get readers(): number {
-    return this.#readers;
-  }
-
   /** Yields everything from a position on, until the signal aborts. Waits while the store is unavailable. */
   async *follow(from: FeedPlace, signal: AbortSignal): AsyncGenerator<FeedUpdate, void> {
     const leave = this.#join(signal);

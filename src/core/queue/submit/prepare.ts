@@ -20,8 +20,7 @@ import {
   type TaskMessage,
   taskMessage,
 } from '../../tasks/contract.js';
-import type { Draft } from '../policy.js';
-import { policies } from '../policy.js';
+import { type Draft, policies } from '../policy.js';
 import { exemptBytes, INHERITED, type Inherited, lineageOf } from '../task/lineage.js';
 import { keyOfTenant } from './confine.js';
 import { validateRun } from './rules/graph.js';

@@ -3,8 +3,7 @@
 
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { show, splitTaskId } from '../../../base/names.js';
-import type { Task } from '../../tasks/contract.js';
-import { type Labels, MAX_ANCESTORS, type TaskMessage } from '../../tasks/contract.js';
+import { type Labels, MAX_ANCESTORS, type Task, type TaskMessage } from '../../tasks/contract.js';
 import type { Origin } from './origin.js';
 import { levelField } from './rules/level.js';
 import { undoneBy } from './rules/of-workflow.js';

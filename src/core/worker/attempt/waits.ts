@@ -6,21 +6,18 @@ import { markHandled } from '../../../base/async/mark-handled.js';
 import { untilStored } from '../../../base/async/retry-call.js';
 import { inBackground, reportFailure } from '../../../base/async/service.js';
 import { toPriority } from '../../../base/priority.js';
-import type { Cancel, Clock } from '../../../base/time/clock.js';
+import type { Cancel } from '../../../base/time/clock.js';
 import type { Await } from '../../../base/waiting.js';
-import type { Emitter } from '../../emitter.js';
 import type { HeldLock } from '../../policies/locks/keeper.js';
 import { occupiedError } from '../../policies/locks/rules.js';
 import { hasUndoKey } from '../../queue/task/rules/of-workflow.js';
-import type { Outcomes } from '../../queue/waits/outcomes.js';
-import type { TaskStore } from '../../stores.js';
 import { WAIT_NOTE } from '../../tasks/rules/wait-note.js';
 import type { LockDemand } from '../intake/lock-demand.js';
 import type { Lifetime } from './lifetime.js';
 import { LimitLoan, type LimitLoanDeps } from './limit-loan.js';
 import type { OfferedTask } from './offered-task.js';
 import { makeWayFor, refuseWaitBehind } from './order-guard.js';
-import { RecordedWaits } from './recorded-waits.js';
+import { RecordedWaits, type RecordedWaitsDeps } from './recorded-waits.js';
 import { RECORD_WAIT_AFTER_MS, SlotLender } from './slot-lender.js';
 import type { WaitOrder } from './wait-order.js';
 
@@ -28,12 +25,8 @@ import type { WaitOrder } from './wait-order.js';
 const MIN_CHECK_MS = 100;
 const MAX_CHECK_MS = 1000;
 
-export interface WaitDeps extends LimitLoanDeps {
+export interface WaitDeps extends LimitLoanDeps, RecordedWaitsDeps {
   readonly agentId: string;
-  readonly tasks: TaskStore;
-  readonly outcomes: Pick<Outcomes, 'invalidate'>;
-  readonly clock: Clock;
-  readonly emitter: Emitter;
   /** How many handlers of the agent may wait for other tasks concurrently. `waiting` returns the current number. */
   readonly maxWaiting: number;
   readonly waiting: () => number;

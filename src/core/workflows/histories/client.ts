@@ -21,8 +21,18 @@ import { type Owned, ownedBy, requireOwn, storedName } from '../../queue/submit/
 import type { TaskCursor } from '../../queue/task/lookup.js';
 import { strictest, type Untrusted } from '../../queue/task/untrusted/contract.js';
 import type { SubmitOptions, TaskHandle } from '../../tasks/client.js';
-import type { StateData, Status, WorkflowState, WorkflowStep } from './contract.js';
-import { conversationKey, entryNumber, messageKey, STATUSES, stepName, stepOrPosition } from './contract.js';
+import {
+  conversationKey,
+  entryNumber,
+  messageKey,
+  STATUSES,
+  type StateData,
+  type Status,
+  stepName,
+  stepOrPosition,
+  type WorkflowState,
+  type WorkflowStep,
+} from './contract.js';
 import { WorkflowEnded, WorkflowExists, WorkflowFull, WorkflowNotFound, WorkflowStateChanged } from './errors.js';
 import { type Forker, fork } from './fork.js';
 import type { Entry } from './history.js';

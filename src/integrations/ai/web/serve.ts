@@ -99,7 +99,7 @@ export async function streamResponse(
     ...UNBUFFERED,
     ...opened.headers,
   };
-  return new Response(Readable.toWeb(body), { headers });
+  return new Response(Readable.toWeb(body) as ReadableStream, { headers });
 }
 
 const tokenOptions = z.strictObject({

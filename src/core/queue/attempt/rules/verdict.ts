@@ -8,8 +8,7 @@
 import { exponentialMs } from '../../../../base/async/backoff.js';
 import { advisedMs, backoffMs, type RetryPolicy, rateLimitedMs } from '../../../../base/async/retry.js';
 import { ladderAtLeastMs, ladderMs } from '../../../../base/bus/delay-ladder.js';
-import type { ErrorRecord } from '../../../../base/errors/record.js';
-import { isNamedIn } from '../../../../base/errors/record.js';
+import { type ErrorRecord, isNamedIn } from '../../../../base/errors/record.js';
 import type { RetryAdvice } from '../../../../base/errors/retry-advice.js';
 import type { TaskReason } from '../../../tasks/contract.js';
 import { APPROVAL } from '../../task/rules/reserved-keys.js';

@@ -6,31 +6,24 @@ import { beganAtLevel02 } from '../../../queue/task/rules/level.js';
 import type { Numbered, StepEntry } from '../../histories/history.js';
 import type { Mismatch } from '../../histories/mismatch.js';
 import { encodeNote } from '../../histories/notes.js';
-import type { History } from '../history.js';
-import type { Host } from '../host.js';
 import type { Roles } from '../roles.js';
 import type { Trial } from '../trial.js';
 import { Fit, type ResumedFit } from './fit.js';
 import { landmarksOf } from './frontier.js';
-import { Mismatches } from './mismatches.js';
+import { Mismatches, type MismatchesDeps } from './mismatches.js';
 import { NestedEffects } from './nested-effects.js';
 import { Patches } from './patches.js';
 
-export interface ComparisonDeps {
-  readonly host: Host;
-  readonly history: History;
+export interface ComparisonDeps extends MismatchesDeps {
   readonly isStrict: boolean;
   /** Set in a turn of an HTTP agent, which passes the steps that the code begins to `fit` itself. */
   readonly resumed?: ResumedFit | undefined;
   readonly trial: Trial | undefined;
   readonly roles: Roles;
-  /** Logs even during a replay. */
-  readonly warn: (line: string) => void;
   /** Keeps the task from being suspended. */
   readonly hold: () => Cancel;
   /** Fails the attempt, whatever the code does. */
   readonly fail: (error: Error) => void;
-  readonly onError: (error: unknown) => void;
 }
 
 export class Comparison {

@@ -2,8 +2,7 @@
 //
 // Invariant: a call has the same result in every replay. It is false where an earlier attempt had continued without
 // the patch, which stays so because a history only grows. The first call that is true records how many were false.
-import type { Numbered, StepEntry } from '../../histories/history.js';
-import { placeOf } from '../../histories/history.js';
+import { type Numbered, placeOf, type StepEntry } from '../../histories/history.js';
 import type { Patch } from '../../histories/notes.js';
 import type { Progress } from '../../histories/progress/progress.js';
 import type { StoredWorkflow } from '../../histories/store.js';

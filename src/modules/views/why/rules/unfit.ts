@@ -4,8 +4,7 @@
 import { count, list } from '../../../../base/wording.js';
 import type { Ranked } from '../../../../core/policies/releases/rules.js';
 import { fittingAgents, missingTags, requirementsOf } from '../../../../core/policies/routing/fitting.js';
-import type { AgentRecord } from '../../../../core/registry/contract.js';
-import { isProcessOf } from '../../../../core/registry/contract.js';
+import { type AgentRecord, isProcessOf } from '../../../../core/registry/contract.js';
 import {
   type Cause,
   commandText,
