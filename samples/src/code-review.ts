@@ -29,8 +29,8 @@ import { editedCommands } from './project/changes.js';
 import { baseBranchField, projectOf } from './project/project.js';
 import { shellIn } from './project/shell.js';
 import { treeOf } from './project/tree.js';
-import { reviewReport } from './review-report.js';
-import { type Finding, riskFindings } from './risk-rules.js';
+import { plural, reviewReport } from './review-report.js';
+import { type Finding, findingSchema, riskFindings } from './risk-rules.js';
 import { contentFile, fileList, nodesOf, parseScript, pythonFile, scriptFile } from './source-files.js';
 
 export const codeReviewInput = z.object({
@@ -47,14 +47,6 @@ export const codeReviewInput = z.object({
     .describe('Whether to install the packages that a checker needs. Requires `execute`'),
   baseBranch: baseBranchField,
   outputDirectory: outputDirectoryField,
-});
-
-export const findingSchema = z.object({
-  file: z.string(),
-  line: z.int().min(1),
-  rule: z.string(),
-  severity: z.enum(['error', 'warning', 'info']),
-  message: z.string(),
 });
 
 export const codeReviewOutput = z.object({
@@ -242,8 +234,4 @@ function riskOf(counts: { readonly error: number; readonly warning: number }, li
 
 function bySeverity(a: Finding, b: Finding): number {
   return ranks[a.severity] - ranks[b.severity] || (a.file < b.file ? -1 : a.file > b.file ? 1 : a.line - b.line);
-}
-
-function plural(n: number, one: string): string {
-  return `${n} ${one}${n === 1 ? '' : 's'}`;
 }

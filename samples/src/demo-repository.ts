@@ -40,12 +40,7 @@ export async function makeDemoRepository(
   }
   // Git refuses pushes to the branch that is checked out, so check out main.
   await git(repo, ['checkout', '--quiet', 'main'], signal);
-  return {
-    repo,
-    base: 'main',
-    head: 'change',
-    commits: { base, head },
-  };
+  return { repo, base: 'main', head: 'change', commits: { base, head } };
 }
 
 async function commitFiles(

@@ -1,8 +1,9 @@
 // Describes the results of the demo for people: the review, the tests and the site.
 import type { Task } from 'muster';
-import { runTestsOutput } from './cicd.js';
+import { haveFailed, runTestsOutput } from './cicd.js';
 import { codeReviewOutput } from './code-review.js';
 import { deploySiteOutput } from './infrastructure.js';
+import { plural } from './review-report.js';
 
 const MAX_FINDINGS = 6;
 const MAX_OUTPUT_LINES = 10;
@@ -33,8 +34,7 @@ const DESCRIPTIONS: Readonly<Record<string, (result: unknown, formatDuration: Fo
   },
   'run-tests'(result, formatDuration) {
     const { status, reason, durationMs, output } = runTestsOutput.parse(result);
-    const isBad = status === 'failed' || status === 'timed_out';
-    const lastLines = isBad ? output.trimEnd().split('\n').slice(-MAX_OUTPUT_LINES) : [];
+    const lastLines = haveFailed({ status }) ? output.trimEnd().split('\n').slice(-MAX_OUTPUT_LINES) : [];
     return [
       `${status.replaceAll('_', ' ')} in ${formatDuration(durationMs)}: ${reason}`,
       ...lastLines.map((line) => `  ${line}`),
@@ -50,7 +50,3 @@ const DESCRIPTIONS: Readonly<Record<string, (result: unknown, formatDuration: Fo
     ];
   },
 };
-
-function plural(n: number, one: string, many = `${one}s`): string {
-  return `${n} ${n === 1 ? one : many}`;
-}

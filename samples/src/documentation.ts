@@ -126,7 +126,7 @@ function wanted(file: string, folders: readonly string[] | undefined): boolean {
 
 async function scanAll(directory: string, all: readonly string[], maxFiles: number, signal: AbortSignal) {
   const reasons = new Map<string, string[]>();
-  const skip = (file: string, why: string) => reasons.set(why, [...(reasons.get(why) ?? []), file]);
+  const skip = (file: string, why: string) => reasons.getOrInsert(why, []).push(file);
   const files: string[] = [];
   for (const file of all) {
     if (!scriptFile.test(file) && !pythonFile.test(file))

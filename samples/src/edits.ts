@@ -1,6 +1,6 @@
 // The edits of the apply-change capability: their schema, and how they are applied to a file's content.
 
-import { quoted, ReferenceFailure } from 'muster/repositories';
+import { quoted, type ReferenceCode, ReferenceFailure } from 'muster/repositories';
 import { z } from 'zod';
 
 const file = z.string().min(1).max(1024).describe('Path relative to the repository');
@@ -24,23 +24,21 @@ export function applyEdit(edit: Edit, before: string | null): string {
     return (before ?? '') + gap + edit.append;
   }
   const at = before?.indexOf(edit.find) ?? -1;
-  if (before === null || at === -1) throw notFound(edit.file, edit.find, before === null);
-  if (before.indexOf(edit.find, at + 1) !== -1) throw ambiguous(edit.file, edit.find);
+  const [name, find] = [quoted(edit.file), quoted(edit.find)];
+  if (before === null || at === -1)
+    throw notCommitted(
+      'EDIT_NOT_FOUND',
+      before === null ? `There is no file ${name} to edit.` : `${name} does not contain ${find}.`,
+      'Check the file at that commit and correct `find`, or use `append`, which creates a new file.',
+    );
+  if (before.includes(edit.find, at + 1))
+    throw notCommitted(
+      'EDIT_AMBIGUOUS',
+      `${name} contains ${find} more than once.`,
+      'Make `find` longer until it occurs once.',
+    );
   return before.slice(0, at) + edit.replace + before.slice(at + edit.find.length);
 }
 
-function notFound(name: string, find: string, absent: boolean): ReferenceFailure {
-  return new ReferenceFailure('EDIT_NOT_FOUND', {
-    why: absent ? `There is no file ${quoted(name)} to edit.` : `${quoted(name)} does not contain ${quoted(find)}.`,
-    effect: 'No commit was made.',
-    next: 'Check the file at that commit and correct `find`, or use `append`, which creates a new file.',
-  });
-}
-
-function ambiguous(name: string, find: string): ReferenceFailure {
-  return new ReferenceFailure('EDIT_AMBIGUOUS', {
-    why: `${quoted(name)} contains ${quoted(find)} more than once.`,
-    effect: 'No commit was made.',
-    next: 'Make `find` longer until it occurs once.',
-  });
-}
+export const notCommitted = (code: ReferenceCode, why: string, next: string, cause?: unknown): ReferenceFailure =>
+  new ReferenceFailure(code, { why, effect: 'No commit was made.', next }, cause);

@@ -150,11 +150,7 @@ function nameOf(node: Node): string {
   return node.type === 'Identifier' ? node.name : node.type === 'StringLiteral' ? node.value : '';
 }
 
-function grouped(bindings: readonly Binding[]): Map<string, Binding[]> {
-  const groups = new Map<string, Binding[]>();
-  for (const each of bindings) groups.set(each.name, [...(groups.get(each.name) ?? []), each]);
-  return groups;
-}
+const grouped = (bindings: readonly Binding[]) => Map.groupBy(bindings, ({ name }) => name);
 
 const isDoc = ({ type, value }: { type: string; value: string }) => type === 'CommentBlock' && value.startsWith('*');
 const docOf = (node: Node) => node.leadingComments?.findLast(isDoc);

@@ -22,8 +22,9 @@ import {
 } from 'muster/repositories';
 import { z } from 'zod';
 import { commitFields, deliver, outputDirectoryField, type ReferenceContext, refField, repoField } from './context.js';
-import { applyEdit, type Edit, editField } from './edits.js';
+import { applyEdit, type Edit, editField, notCommitted } from './edits.js';
 import { exists, inside } from './paths.js';
+import { plural } from './review-report.js';
 
 export const applyChangeInput = z.object({
   repo: repoField,
@@ -78,7 +79,7 @@ export async function applyChange(input: ApplyChangeInput, context: ReferenceCon
   const patch = await diffText(directory, base, own, signal);
   const file = await deliver(input.outputDirectory, 'apply-change', 'change.patch', patch);
   context.log.info('applied a change', { commit, branch, pushed: input.push, files: changed.length });
-  await context.progress(1, `${changed.length} ${changed.length === 1 ? 'file' : 'files'} changed on ${branch}`);
+  await context.progress(1, `${plural(changed.length, 'file')} changed on ${branch}`);
   return { repo, commit, branch, base, pushed: input.push, diffstat, files: file === null ? [] : [file] };
 }
 
@@ -102,7 +103,8 @@ async function readText(path: string, name: string): Promise<string | null> {
   try {
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(await readFile(path));
   } catch (cause) {
-    throw notText(name, cause);
+    const why = `${quoted(name)} is not a UTF-8 text file.`;
+    throw notCommitted('EDIT_NOT_FOUND', why, 'Use apply-change only for text files.', cause);
   }
 }
 
@@ -115,7 +117,8 @@ async function commitAll(
   await git(directory, ['checkout', '--quiet', '-b', branch], signal);
   await git(directory, ['add', '--', ...new Set(input.edits.map((edit) => edit.file))], signal);
   const staged = await runGit(directory, ['diff', '--cached', '--quiet', '--no-ext-diff'], signal);
-  if (staged.exitCode === 0) throw emptyChange();
+  if (staged.exitCode === 0)
+    throw notCommitted('EMPTY_CHANGE', 'The edits change nothing.', 'Check `find` and `replace`, or remove this task.');
   await git(
     directory,
     ['commit', '--quiet', '--no-verify', '--cleanup=verbatim', '-m', input.message],
@@ -167,21 +170,4 @@ async function sameChangeThere(publication: Publication, base: string): Promise<
     effect: 'The branch is unchanged, and the new commit was not published.',
     next: 'Choose another branch name, or delete the old one.',
   });
-}
-
-function emptyChange(): ReferenceFailure {
-  return new ReferenceFailure('EMPTY_CHANGE', {
-    why: 'The edits change nothing.',
-    effect: 'No commit was made.',
-    next: 'Check `find` and `replace`, or remove this task.',
-  });
-}
-
-function notText(name: string, cause: unknown): ReferenceFailure {
-  const explanation = {
-    why: `${quoted(name)} is not a UTF-8 text file.`,
-    effect: 'No commit was made.',
-    next: 'Use apply-change only for text files.',
-  };
-  return new ReferenceFailure('EDIT_NOT_FOUND', explanation, cause);
 }

@@ -48,16 +48,13 @@ export async function filesBelow(root: string, skip: (name: string) => boolean, 
   return found.sort();
 }
 
-/** Copies files from one directory to another, and creates their folders. Returns the new absolute paths. */
-export async function copyFiles(from: string, names: readonly string[], to: string): Promise<string[]> {
-  const copies: string[] = [];
+/** Copies files from one directory to another, and creates their folders. */
+export async function copyFiles(from: string, names: readonly string[], to: string): Promise<void> {
   for (const name of names) {
     const target = join(to, name);
     await mkdir(dirname(target), { recursive: true });
     await copyFile(join(from, name), target);
-    copies.push(target);
   }
-  return copies;
 }
 
 /** Whether a file, directory or link with this path exists. */

@@ -31,6 +31,8 @@ export function reviewReport(review: Omit<CodeReviewOutput, 'files'>): string {
   ].join('\n')}\n`;
 }
 
+export const plural = (n: number, one: string, many = `${one}s`): string => `${n} ${n === 1 ? one : many}`;
+
 /** Formats a string as inline code. */
 export function code(text: string): string {
   const shown = text.replace(/[\x00-\x1f\x7f]/g, (char) => JSON.stringify(char).slice(1, -1)).replaceAll('|', '\\|');

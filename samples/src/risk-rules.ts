@@ -1,27 +1,25 @@
 // Scans the added lines of a file for risky patterns. Code rules ignore strings and comments, so that a comment about
 // eval is not reported.
 import type { Node } from '@babel/types';
+import { z } from 'zod';
 import type { AddedLine } from './patch.js';
 import { testFile } from './source-files.js';
 
-export type Severity = 'error' | 'warning' | 'info';
+export const findingSchema = z.object({
+  file: z.string(),
+  /** Findings about the whole file use line 1. */
+  line: z.int().min(1),
+  rule: z.string(),
+  severity: z.enum(['error', 'warning', 'info']),
+  message: z.string(),
+});
 
-export interface Finding {
-  readonly file: string;
-  /** 1-based. Findings about the whole file use line 1. */
-  readonly line: number;
-  readonly rule: string;
-  readonly severity: Severity;
-  readonly message: string;
-}
+export type Finding = z.infer<typeof findingSchema>;
 
-interface Rule {
-  readonly rule: string;
-  readonly severity: Severity;
+interface Rule extends Pick<Finding, 'rule' | 'severity' | 'message'> {
   /** `code` omits strings and comments, `text` omits comments, and `raw` is the whole line in any kind of file. */
   readonly scope: 'code' | 'text' | 'raw';
   readonly pattern: RegExp;
-  readonly message: string;
   /** The rule applies only to files that match this. */
   readonly when?: RegExp;
 }

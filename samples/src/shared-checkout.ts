@@ -26,11 +26,10 @@ export async function readCheckout<T>(
   read: (made: Made) => Promise<T>,
 ): Promise<T> {
   const key = `${commit} ${source.path}`;
-  let shared = checkouts.get(key);
-  if (shared === undefined) {
-    shared = { made: make(source, commit, dirname(workspace)), users: 0 };
-    checkouts.set(key, shared);
-  }
+  const shared = checkouts.getOrInsertComputed(key, () => ({
+    made: make(source, commit, dirname(workspace)),
+    users: 0,
+  }));
   shared.users += 1;
   try {
     const made = await shared.made;

@@ -1,8 +1,8 @@
-// Checks a new site before it is published: requests its files over HTTP, and compares them with those on disk.
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { get } from 'node:http';
 import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { ReferenceFailure } from 'muster/repositories';
 import { z } from 'zod';
 import { contentType } from './site-server.js';
@@ -111,9 +111,9 @@ async function checkOne(url: string, path: string, file: string, signal: AbortSi
     signal.throwIfAborted();
     throw unhealthy(path, String(cause), cause);
   });
-  const sha256 = digest(result.body);
+  const sha256 = hash('sha256', result.body);
   if (result.status !== 200) throw unhealthy(path, `the status is ${result.status}`);
-  if (body === null || sha256 !== digest(body)) throw unhealthy(path, 'the bytes differ from the file');
+  if (!body?.equals(result.body)) throw unhealthy(path, 'the bytes differ from the file');
   if (result.contentType !== contentType(file)) throw unhealthy(path, `the content type is ${result.contentType}`);
   return { path, status: result.status, contentType: result.contentType, bytes: result.body.length, sha256 };
 }
@@ -123,22 +123,10 @@ function fetchPage(url: URL, signal: AbortSignal): Promise<{ status: number; con
   return new Promise((resolve, reject) => {
     // Use no HTTP agent, because a keep-alive connection would keep the process running.
     get(url, { agent: false, signal: limit }, (response) => {
-      const chunks: Buffer[] = [];
-      response.on('data', (chunk: Buffer) => chunks.push(chunk));
-      response.once('error', reject);
-      response.once('end', () =>
-        resolve({
-          status: response.statusCode ?? 0,
-          contentType: response.headers['content-type'] ?? '',
-          body: Buffer.concat(chunks),
-        }),
-      );
+      const { statusCode: status = 0, headers } = response;
+      buffer(response).then((body) => resolve({ status, contentType: headers['content-type'] ?? '', body }), reject);
     }).once('error', reject);
   });
-}
-
-function digest(body: Buffer): string {
-  return createHash('sha256').update(body).digest('hex');
 }
 
 function unhealthy(path: string, reason: string, cause?: unknown): ReferenceFailure {

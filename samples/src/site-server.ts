@@ -2,7 +2,7 @@
 // root can be replaced at runtime, so that a new deployment keeps the address.
 import { createReadStream } from 'node:fs';
 import { realpath, stat } from 'node:fs/promises';
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { extname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
@@ -77,7 +77,11 @@ export async function startSite(root: string, port = 0, log: (line: string) => v
     exchange: (next) => {
       current = next;
     },
-    stop: () => close(server),
+    stop: () =>
+      new Promise((resolve) => {
+        server.close(() => resolve());
+        server.closeAllConnections();
+      }),
   };
 }
 
@@ -92,11 +96,7 @@ async function answer(root: string, request: IncomingMessage, response: ServerRe
   if (segments === null || file === null) return refuse(response, 404, 'File not found.');
   if (file.isDirectory) {
     // Relative links on an index page only work if its address ends with a slash.
-    const location = `/${segments
-      .filter((part) => part !== '')
-      .map(encodeURIComponent)
-      .join('/')}/`;
-    response.setHeader('location', location);
+    response.setHeader('location', `/${segments.map(encodeURIComponent).join('/')}/`);
     return refuse(response, 308, 'Redirecting to the URL with a trailing slash.');
   }
   response.writeHead(200, {
@@ -157,11 +157,4 @@ function refuse(response: ServerResponse, status: number, message: string): void
     'x-content-type-options': 'nosniff',
   });
   response.end(response.req.method === 'HEAD' ? undefined : body);
-}
-
-function close(server: Server): Promise<void> {
-  return new Promise((resolve) => {
-    server.close(() => resolve());
-    server.closeAllConnections();
-  });
 }

@@ -43,8 +43,7 @@ export class Meter {
 
   /** Reserves for a turn. The caller must call release(). Rejects with PRICE_UNKNOWN, or like context.reserve(). */
   static async open(context: Context, options: ProgramOptions): Promise<Meter> {
-    const reports = reportsOfPrograms.get(options) ?? new Map<string, boolean>();
-    reportsOfPrograms.set(options, reports);
+    const reports = reportsOfPrograms.getOrInsert(options, new Map());
     const { limits } = await Account.ofTask(context).budget();
     const needed = MODEL_UNITS.filter((unit) => Object.hasOwn(limits, unit) && !Object.hasOwn(options.reserve, unit));
     const unknown = needed.find((unit) => reports.get(unit) === false);

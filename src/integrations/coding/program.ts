@@ -57,7 +57,7 @@ export class Program {
   readonly exited: Promise<unknown>;
   readonly #child: ChildProcessWithoutNullStreams;
   readonly #mark: string;
-  #stderr = '';
+  stderr = '';
   #stopped: Promise<void> | undefined;
 
   /** Rejects with `COMMAND_MISSING` or `PACKAGE_MISSING`. Call stop() in every case. */
@@ -80,7 +80,7 @@ export class Program {
     this.#mark = mark;
     this.exited = new Promise((resolve) => child.once('exit', resolve));
     const keep = (text: string): void => {
-      this.#stderr = (this.#stderr + text).slice(-KEPT_STDERR);
+      this.stderr = (this.stderr + text).slice(-KEPT_STDERR);
     };
     child.stderr.setEncoding('utf8').on('data', keep);
     const messages = withoutNoise(keep);
@@ -96,10 +96,6 @@ export class Program {
       );
     // A descendant could keep the pipes open, so the connection would not notice the exit.
     void this.exited.then(() => within(EXIT_MS, this.connection.closed)).then(() => this.connection.close());
-  }
-
-  get stderr(): string {
-    return this.#stderr;
   }
 
   /** Such as 'exited with code 1'. Undefined while it runs. */

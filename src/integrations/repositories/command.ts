@@ -41,7 +41,7 @@ export interface CommandResult {
 const inherited = ['PATH', 'HOME', 'TMPDIR', 'TEMP', 'TMP', 'LANG', 'SystemRoot', 'ComSpec', 'PATHEXT'];
 const inheritedGit = ['GIT_CONFIG_GLOBAL', 'GIT_CONFIG_SYSTEM', 'GIT_CONFIG_NOSYSTEM'];
 const graceMs = 2_000;
-const runningGroups = new Set<number>();
+const runningGroups = new Set<ChildProcess>();
 let guarded = false;
 
 /**
@@ -60,7 +60,7 @@ export function runCommand(program: string, args: readonly string[], options: Co
     detached: true, // a new process group, so that its children can be killed with it
   });
   if (child.pid !== undefined) {
-    runningGroups.add(child.pid);
+    runningGroups.add(child);
     guardGroup(child.pid);
   }
   const streams = [capture(child.stdout, options), capture(child.stderr, options)] as const;
@@ -79,7 +79,7 @@ export function runCommand(program: string, args: readonly string[], options: Co
       clearTimeout(timer);
       options.signal.removeEventListener('abort', abort);
       if (child.pid === undefined) return;
-      runningGroups.delete(child.pid);
+      runningGroups.delete(child);
       unguardGroup(child.pid);
     };
 
@@ -189,13 +189,7 @@ function killGroupsAtExit(): void {
   if (guarded) return;
   guarded = true;
   process.on('exit', () => {
-    for (const pid of runningGroups) {
-      try {
-        process.kill(-pid, 'SIGKILL');
-      } catch {
-        // The group has already exited.
-      }
-    }
+    for (const child of runningGroups) killGroup(child, 'SIGKILL');
   });
 }
 

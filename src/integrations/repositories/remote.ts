@@ -5,6 +5,7 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { inBatches } from '../../base/in-batches.js';
 import { quoted, ReferenceFailure } from './errors.js';
 import { allowedUrl, type GitRules } from './git-url.js';
 import { MIRRORS, markUsed } from './prune.js';
@@ -131,8 +132,8 @@ async function storedRefs(path: string, url: string, head: string, signal: Abort
 
 async function fetchObjects({ url, path }: Mirror, ids: readonly string[], signal: AbortSignal): Promise<void> {
   const flags = ['--quiet', '--no-tags', '--no-recurse-submodules', '--no-write-fetch-head'];
-  for (let at = 0; at < ids.length; at += MAX_IDS_PER_FETCH)
-    await contact(url, path, ['fetch', ...flags, url, ...ids.slice(at, at + MAX_IDS_PER_FETCH)], signal);
+  for (const batch of inBatches(ids, MAX_IDS_PER_FETCH))
+    await contact(url, path, ['fetch', ...flags, url, ...batch], signal);
 }
 
 /** Runs a git command that contacts `url`, and no other address. */

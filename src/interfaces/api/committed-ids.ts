@@ -4,10 +4,7 @@ import { propertyOf } from '../../base/errors/record.js';
 import { statedScope } from '../../core/access/rules.js';
 import { isNotFound } from '../../core/tasks/pending.js';
 import { longPoll } from './long-poll.js';
-import type { Call, Route, RouteResponse } from './route.js';
-
-type AnyCall = Call<never, never, never>;
-type Handle = (call: AnyCall) => Promise<RouteResponse>;
+import type { AnyCall, Handle, Route, RouteResponse } from './route.js';
 
 /** What the routes that wait for an outcome respond meanwhile, so that their callers outlast a stopped relay. */
 const PENDING: Readonly<Record<string, (id: string) => object>> = {

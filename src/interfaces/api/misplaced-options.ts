@@ -34,13 +34,12 @@ export function refuseMisplacedOptions(route: Route, query: object, body: unknow
 /** The fields of a route's body with their aliases, by their spelling. Each has its path in the body. */
 function fieldsOf({ body }: Route): ReadonlyMap<string, readonly string[]> {
   if (body === undefined) return new Map();
-  if (!known.has(body)) {
+  return known.getOrInsertComputed(body, () => {
     const own = z.toJSONSchema(body, { io: 'input', unrepresentable: 'any' }) as Schema;
     const aliases = REQUEST_ALIASES[REQUEST_SCHEMAS.get(body)?.id ?? ''];
     const paths = pathsIn(aliases === undefined ? own : ofRequest(aliases, own), LEVELS);
-    known.set(body, new Map(paths.map((path) => [spelling(path.at(-1)!), path])));
-  }
-  return known.get(body)!;
+    return new Map(paths.map((path) => [spelling(path.at(-1)!), path]));
+  });
 }
 
 /** The outer fields come last, so that they win over inner ones with the same name. */

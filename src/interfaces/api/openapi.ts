@@ -116,11 +116,7 @@ function parametersOf({ params, query, headers = {} }: Route): Json[] {
 function responsesOf(route: Route): Json {
   const responses: Record<string, Json> = {};
   for (const [status, spec] of Object.entries(route.responses)) responses[status] = responseOf(spec, route);
-  const codes = new Map<number, string[]>();
-  for (const code of new Set([...commonErrors(route), ...(route.errors ?? [])])) {
-    const status = statusOf(code);
-    codes.set(status, [...(codes.get(status) ?? []), code]);
-  }
+  const codes = Map.groupBy(new Set([...commonErrors(route), ...(route.errors ?? [])]), (code) => statusOf(code));
   for (const [status, names] of [...codes].sort(([a], [b]) => a - b)) {
     const error = { [PROBLEM_TYPE]: { schema: reference(problem, 'output') } };
     const before = responses[status] as { description: string; content?: Json } | undefined;

@@ -12,17 +12,7 @@ export const PROBLEM_TYPE = 'application/problem+json';
 /** Stands for docs/errors.md, which has an anchor per code. RFC 9457 requires a URI, but it need not resolve. */
 const ERRORS_PAGE = 'https://muster.example/docs/errors#';
 
-export interface Problem {
-  readonly type: string;
-  readonly title: string;
-  readonly status: number;
-  readonly detail: string;
-  readonly instance: string;
-  readonly code: string;
-  readonly retryable: boolean;
-  readonly trace_id: string;
-  readonly details?: Readonly<Record<string, unknown>>;
-}
+export type Problem = z.output<typeof problem>;
 
 export function problemOf(error: MusterError, request: string, traceId: string): Problem {
   const { code, message, retryable, details } = error;

@@ -18,7 +18,7 @@ import { isOutage } from '../../core/workflows/engine/outage.js';
 import { httpAgentsOf } from '../http-agents/agents.js';
 import type { HttpAttempt } from '../http-agents/budget.js';
 import { namedAgent } from './actor.js';
-import type { Call, Route, RouteResponse } from './route.js';
+import type { AnyCall, Handle, Route, RouteResponse } from './route.js';
 
 const WHAT = 'The muster-call header';
 
@@ -34,8 +34,6 @@ const callHeader = z.strictObject({
 });
 type CallHeader = z.output<typeof callHeader>;
 
-type AnyCall = Call<never, never, never>;
-type Handle = (call: AnyCall) => Promise<RouteResponse>;
 type Failure = Pick<MusterError, 'code' | 'message' | 'status' | 'retryable' | 'details'>;
 
 /** Rejects with SUSPENDED, LEASE_LOST, CALL_NOT_REPEATABLE, or the error of `handle`. */

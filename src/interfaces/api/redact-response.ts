@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
+import { Turns } from '../../base/async/turns.js';
 import { redactPayload } from '../../base/telemetry/redact.js';
 import type { Principal } from '../../core/access/contract.js';
 import { projectionFor } from '../../core/data/output/projections.js';
@@ -28,7 +29,7 @@ const MAX_INLINE_LENGTH = 2_000_000;
 /** The built worker is next to this file. It is missing in tests that run from the sources, and in bundles. */
 const THREAD = typeof __dirname === 'string' ? join(__dirname, 'redact-thread.js') : undefined;
 /** One thread runs at a time, since each holds several copies of its response. */
-let lastThread: Promise<unknown> = Promise.resolve();
+const turns = new Turns();
 
 export async function redactFor(
   principal: Principal,
@@ -40,11 +41,6 @@ export async function redactFor(
   const json = JSON.stringify(response.body ?? null);
   if (json.length <= MAX_INLINE_LENGTH || THREAD === undefined || !existsSync(THREAD))
     return { ...response, body: redactPayload(response.body) };
-  const redacted = lastThread.then(() => once(new Worker(THREAD, { workerData: json }), 'message'));
-  lastThread = redacted.then(
-    () => undefined,
-    () => undefined,
-  );
-  const [bytes] = await redacted;
+  const [bytes] = await turns.run(['thread'], () => once(new Worker(THREAD, { workerData: json }), 'message'));
   return { ...response, body: bytes };
 }

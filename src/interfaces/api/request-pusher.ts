@@ -181,8 +181,7 @@ export class RequestPusher {
       return;
     }
     const limit = Math.max(MIN_POSTS_PER_AGENT, capacity);
-    const slots = this.#slots.get(instance) ?? new RequestSlots(this.#instance.ports.clock, limit);
-    this.#slots.set(instance, slots);
+    const slots = this.#slots.getOrInsertComputed(instance, () => new RequestSlots(this.#instance.ports.clock, limit));
     const waiter: Waiter = {
       priority: toClass(relayed.request.priority),
       start: (release) => {

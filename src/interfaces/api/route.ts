@@ -53,7 +53,11 @@ export interface Call<Params = unknown, Query = unknown, Body = unknown> {
   readonly signal: AbortSignal;
 }
 
-interface Common {
+/** A call of any route. */
+export type AnyCall = Call<never, never, never>;
+export type Handle = (call: AnyCall) => Promise<RouteResponse>;
+
+export interface Route {
   readonly method: Method;
   /** In OpenAPI syntax: '/api/v1/tasks/{task_id}'. */
   readonly path: string;
@@ -79,22 +83,20 @@ interface Common {
   readonly responses: Readonly<Record<number, ResponseSpec>>;
   /** Error codes in addition to those from commonErrors() in problem.ts. */
   readonly errors?: readonly string[] | undefined;
-}
-
-export interface Route extends Common {
   readonly params?: z.ZodObject;
   readonly query?: z.ZodObject;
   readonly body?: z.ZodType;
   /** See Operation. */
   readonly scope?: Scoping<never> | undefined;
   /** The agent that the request acts for. An agent's credentials are valid only for that agent. */
-  readonly ofAgent?: (call: Call<never, never, never>) => string | undefined;
+  readonly ofAgent?: (call: AnyCall) => string | undefined;
   /** The capabilities that the agent wants to offer, which its credentials may restrict. */
-  readonly offers?: (call: Call<never, never, never>) => readonly string[];
-  readonly handle: (call: Call<never, never, never>) => Promise<RouteResponse>;
+  readonly offers?: (call: AnyCall) => readonly string[];
+  readonly handle: Handle;
 }
 
-interface Definition<P, Q, B> extends Common {
+interface Definition<P, Q, B>
+  extends Omit<Route, 'params' | 'query' | 'body' | 'scope' | 'ofAgent' | 'offers' | 'handle'> {
   readonly params?: P;
   readonly query?: Q;
   readonly body?: B;

@@ -27,26 +27,17 @@ import { ownersOfWorkflow } from '../../core/workflows/histories/owners.js';
 import { ConversationNotFound } from '../../integrations/chat/conversations/errors.js';
 import { listExposed } from '../../modules/tenancy/exposure/exposed.js';
 import { NO_WORK, type Scoping, SHARED_BY_AGENTS, type Work } from '../operations/scoping.js';
-import type { Call, Route, RouteResponse } from './route.js';
+import type { AnyCall, Call, Handle, Route, RouteResponse } from './route.js';
 
 type Tasks = TaskListing & TaskLookup;
 
 type Fields = Readonly<Record<string, unknown>>;
 type Filters = Readonly<Record<string, string | undefined>>;
-type AnyCall = Call<never, never, never>;
 
-const NOT_FOUND = {
-  workflow: WorkflowNotFound,
-  letter: LetterNotFound,
-  conversation: ConversationNotFound,
-} as const;
+const NOT_FOUND = { workflow: WorkflowNotFound, letter: LetterNotFound, conversation: ConversationNotFound } as const;
 
 /** Calls `handle` with the filters of the caller's scope. Rejects with FORBIDDEN, INVALID_INPUT or a 404 error. */
-export async function handleInScope(
-  route: Route,
-  received: AnyCall,
-  handle: (call: AnyCall) => Promise<RouteResponse>,
-): Promise<RouteResponse> {
+export async function handleInScope(route: Route, received: AnyCall, handle: Handle): Promise<RouteResponse> {
   if (received.principal.scope === undefined) return handle(received);
   const scope = await withExposed(route, received, received.principal.scope);
   const call = { ...received, principal: { ...received.principal, scope } };

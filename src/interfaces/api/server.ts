@@ -164,18 +164,16 @@ class Server {
   }
 
   #stateOf(request: FastifyRequest): RequestState {
-    const known = this.#states.get(request);
-    if (known !== undefined) return known;
-    const { names, random, clock } = this.#deps.client.instance.ports;
-    const [id, given] = [request.headers['x-request-id'], request.headers.traceparent];
-    const state: RequestState = {
-      id: typeof id === 'string' && REQUEST_ID.test(id) ? id : names.name(20),
-      traceparent:
-        typeof given === 'string' && parseTraceparent(given) !== undefined ? given : newTraceparent(random, true),
-      startedAt: clock.monotonic(),
-    };
-    this.#states.set(request, state);
-    return state;
+    return this.#states.getOrInsertComputed(request, () => {
+      const { names, random, clock } = this.#deps.client.instance.ports;
+      const [id, given] = [request.headers['x-request-id'], request.headers.traceparent];
+      return {
+        id: typeof id === 'string' && REQUEST_ID.test(id) ? id : names.name(20),
+        traceparent:
+          typeof given === 'string' && parseTraceparent(given) !== undefined ? given : newTraceparent(random, true),
+        startedAt: clock.monotonic(),
+      };
+    });
   }
 
   async authenticate(request: FastifyRequest, reply: FastifyReply): Promise<void> {

@@ -265,14 +265,8 @@ export class HttpAgents {
     const { task } = await this.#held(attempt);
     const { ports, values } = this.#instance;
     const onUntrusted = (mark: Untrusted) => this.markUntrusted(attempt, mark);
-    return {
-      ...(await dependenciesOf(
-        { tasks: ports.tasks, values, instance: this.#instance.id },
-        task.id,
-        undefined,
-        onUntrusted,
-      )),
-    };
+    const deps = { tasks: ports.tasks, values, instance: this.#instance.id };
+    return { ...(await dependenciesOf(deps, task.id, undefined, onUntrusted)) };
   }
 
   /** Rejects like markUntrusted(). */
@@ -484,7 +478,5 @@ const created = new WeakMap<Instance, HttpAgents>();
 
 /** Returns the shared HttpAgents of an instance. */
 export function httpAgentsOf(instance: Instance): HttpAgents {
-  const agents = created.get(instance) ?? new HttpAgents(instance);
-  created.set(instance, agents);
-  return agents;
+  return created.getOrInsertComputed(instance, () => new HttpAgents(instance));
 }

@@ -91,12 +91,12 @@ export class BatchFetcher {
   }
 
   async #fill(slots: readonly Slot[]): Promise<Fetched[]> {
-    const counts = new Map<string, number>();
-    for (const { source } of slots) if (typeof source === 'string') counts.set(source, (counts.get(source) ?? 0) + 1);
+    const queues = slots.map(({ source }) => source).filter((source) => typeof source === 'string');
+    const planned = Map.groupBy(queues, (queue) => queue);
     const fetched = new Map<string, Delivery[]>();
     // A queue that fails here has no depth, so the next step polls it and reports the failure.
     await Promise.allSettled(
-      [...counts].map(async ([queue, count]) => fetched.set(queue, await this.#take(queue, count))),
+      [...planned].map(async ([queue, { length }]) => fetched.set(queue, await this.#take(queue, length))),
     );
     return slots.flatMap(({ source, turn }) => {
       const found = typeof source === 'string' ? fetched.get(source)?.shift() : source;

@@ -34,6 +34,7 @@ export interface DeliveryClaimerDeps {
 
 export class DeliveryClaimer implements Claimer {
   readonly claimed: HttpTask[] = [];
+  readonly holder: string;
   readonly #instance: Instance;
   readonly #deps: DeliveryClaimerDeps;
   readonly #empty = new Set<Fetched>();
@@ -41,10 +42,7 @@ export class DeliveryClaimer implements Claimer {
   constructor(instance: Instance, deps: DeliveryClaimerDeps) {
     this.#instance = instance;
     this.#deps = deps;
-  }
-
-  get holder(): string {
-    return this.#deps.holder;
+    this.holder = deps.holder;
   }
 
   get isOver(): boolean {

@@ -71,8 +71,8 @@ export class HeldDeliveries {
   /** Ignores receipts that have expired, are already settled, or belong to another agent. */
   async acknowledge({ receipts, ...rest }: Acknowledgement): Promise<void> {
     const holderOf = (receipt: string): string => receipt.slice(0, receipt.lastIndexOf('.'));
-    for (const holder of new Set(receipts.map(holderOf))) {
-      const own = { ...rest, receipts: receipts.filter((receipt) => holderOf(receipt) === holder) };
+    for (const [holder, held] of Map.groupBy(receipts, holderOf)) {
+      const own = { ...rest, receipts: held };
       if (holder === this.#instance.id) this.#apply(own);
       else await sendControl(this.#instance, holder, { type: 'control', command: 'ack_events', ...own });
     }

@@ -211,14 +211,12 @@ export class HttpLocks {
 
   /** The results of a batch end together, and share one read. */
   #readTogether(holder: string): Promise<readonly OwnTicket[]> {
-    const read =
-      this.#nextReads.get(holder) ??
+    return this.#nextReads.getOrInsertComputed(holder, () =>
       Promise.resolve().then(() => {
         this.#nextReads.delete(holder);
         return this.#instance.ports.locks.ticketsOf(holder);
-      });
-    this.#nextReads.set(holder, read);
-    return read;
+      }),
+    );
   }
 
   async #ticketsOf(holder: string, task: string): Promise<readonly OwnTicket[]> {

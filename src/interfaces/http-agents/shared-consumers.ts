@@ -3,7 +3,7 @@
 // consumer.
 
 import { reportAndWait } from '../../base/async/retry-call.js';
-import type { Delivery, Subscription } from '../../base/bus/port.js';
+import type { Delivery } from '../../base/bus/port.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Emitter } from '../../core/emitter.js';
 import type { TaskQueues } from '../../core/queue/deliver/task-queues.js';
@@ -59,9 +59,8 @@ export class SharedConsumers {
       const empty = new Promise<void>((resolve) => {
         shared.onEmpty = resolve;
       });
-      let subscription: Subscription | undefined;
       try {
-        subscription = await queues.consume(queue, { prefetch: 1 }, (delivery) => {
+        const subscription = await queues.consume(queue, { prefetch: 1 }, (delivery) => {
           shared.pending.push(delivery);
           this.#distribute(shared);
         });
@@ -74,8 +73,8 @@ export class SharedConsumers {
     this.#queues.delete(queue);
   }
 
-  /** Distributes the pending messages. Call when a waiter is no longer busy. */
-  distributePending(): void {
+  /** Call when a waiter is no longer busy. */
+  #distributePending(): void {
     for (const shared of [...this.#pending]) this.#distribute(shared);
   }
 
@@ -87,7 +86,7 @@ export class SharedConsumers {
     while (shared.pending.length > 0) {
       const free = [...shared.waiters].find((waiter) => !waiter.busy);
       if (free === undefined) break;
-      void free.handle(shared.pending.shift()!).then(() => this.distributePending());
+      void free.handle(shared.pending.shift()!).then(() => this.#distributePending());
     }
     if (shared.pending.length > 0) this.#pending.add(shared);
     else this.#pending.delete(shared);

@@ -89,7 +89,7 @@ export class ShortLeases {
   #watch(instance: string, { delayMs, silenceMs, kind }: Watch): void {
     if (this.#isStopped) return;
     const { ports, emitter } = this.#instance;
-    const watches = this.#watches.get(instance) ?? new Set();
+    const watches = this.#watches.getOrInsert(instance, new Set());
     let cancelTimer: Cancel;
     let isOver = false;
     const end = (): void => {
@@ -97,7 +97,7 @@ export class ShortLeases {
       cancelTimer();
       if (watches.delete(end) && watches.size === 0) this.#watches.delete(instance);
     };
-    this.#watches.set(instance, watches.add(end));
+    watches.add(end);
 
     let lastHeartbeat: string | undefined;
     let silentSteps = 0;

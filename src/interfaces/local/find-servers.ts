@@ -75,7 +75,7 @@ export function findBinary(
     if (!isExecutable(path)) continue;
     const version = service === 'rabbitmq' ? rabbitVersion(path) : reportedVersion(path);
     if (major !== undefined && version?.split('.')[0] !== major) continue;
-    if (version && isOlder(version, MIN_VERSIONS[service])) {
+    if (version && byVersion(version, MIN_VERSIONS[service]) < 0) {
       log(`${TITLES[service]}: ignoring ${path} (${version}): Muster needs ${MIN_VERSIONS[service]} or newer`);
       continue;
     }
@@ -103,9 +103,9 @@ function redisCandidates(env: NodeJS.ProcessEnv): string[] {
 /** Debian and Homebrew keep each major version in a directory that is not on PATH. */
 function postgresCandidates(env: NodeJS.ProcessEnv): string[] {
   const newestFirst = (parent: string, name: RegExp): string[] =>
-    (existsSync(parent) ? readdirSync(parent) : [])
+    entriesOf(parent)
       .filter((entry) => name.test(entry))
-      .sort((a, b) => b.localeCompare(a, 'en', { numeric: true }))
+      .sort((a, b) => byVersion(b, a))
       .map((entry) => join(parent, entry, 'bin/postgres'));
   return [
     // initdb is beside the real file.
@@ -131,15 +131,14 @@ function isUserSwitchingScript(path: string): boolean {
 function findEpmd(env: NodeJS.ProcessEnv): string | undefined {
   const besideErl = onPath('erl', env).flatMap((erl) => {
     const root = dirname(dirname(realpathSync(erl)));
-    return [join(root, 'bin/epmd'), ...releases(root).map((release) => join(root, release, 'bin/epmd'))];
+    const releases = entriesOf(root).filter((entry) => entry.startsWith('erts-'));
+    return [join(root, 'bin/epmd'), ...releases.map((release) => join(root, release, 'bin/epmd'))];
   });
   const homebrew = HOMEBREW.map((prefix) => join(prefix, 'erlang/lib/erlang/bin/epmd'));
   return [...onPath('epmd', env), ...besideErl, '/usr/lib/erlang/bin/epmd', ...homebrew].find(isExecutable);
 }
 
-function releases(root: string): string[] {
-  return existsSync(root) ? readdirSync(root).filter((entry) => entry.startsWith('erts-')) : [];
-}
+const entriesOf = (directory: string): string[] => (existsSync(directory) ? readdirSync(directory) : []);
 
 function onPath(name: string, env: NodeJS.ProcessEnv): string[] {
   return searchPath(env)
@@ -151,10 +150,7 @@ function onPath(name: string, env: NodeJS.ProcessEnv): string[] {
 // Read from directory names, since `rabbitmq-server --version` would have to start an Erlang VM.
 function rabbitVersion(path: string): string | undefined {
   const real = realpathSync(path);
-  const beside = ['..', '../lib', '../plugins'].flatMap((step) => {
-    const directory = join(dirname(real), step);
-    return existsSync(directory) ? readdirSync(directory) : [];
-  });
+  const beside = ['..', '../lib', '../plugins'].flatMap((step) => entriesOf(join(dirname(real), step)));
   return [real, ...beside]
     .map((text) => /(?:rabbitmq(?:_server-|\/)|^rabbit-)(\d+\.\d+\.\d+)/.exec(text)?.[1])
     .find(Boolean);
@@ -173,11 +169,7 @@ function reportedVersion(path: string): string | undefined {
   }
 }
 
-function isOlder(version: string, than: string): boolean {
-  const [left, right] = [version, than].map((text) => text.split('.').map(Number));
-  for (const [index, part] of right!.entries()) if (left![index] !== part) return (left![index] ?? 0) < part;
-  return false;
-}
+const byVersion = (a: string, b: string): number => a.localeCompare(b, 'en', { numeric: true });
 
 function describe(found: Found | undefined): string {
   if (found?.kind === 'container') return `${found.image} in ${found.engine} (the first start fetches it)`;

@@ -4,9 +4,11 @@
  * SIGKILL to the servers, removes their containers and files, and exits.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
+import { unlessLate } from '../../base/async/within.js';
+import { systemClock } from '../../base/time/clock.js';
 import { identify, killGroup, type ProcessIdentity, RUN_RECORD, writeRunRecord } from './leftover-processes.js';
 
 // A larger log is renamed to `.old` at the next start, so that logs do not fill the disk over months.
@@ -164,14 +166,10 @@ export function startGuard({ directory, keepData, graceMs }: GuardOptions): Guar
     },
     stop() {
       stopping ??= (async () => {
-        const gone = new Promise<void>((resolve) => {
-          if (shell.exitCode !== null || shell.signalCode !== null) resolve();
-          else shell.once('exit', () => resolve());
-        });
         isWatching = false;
         shell.ref();
         shell.stdin.end();
-        await gone;
+        if (shell.exitCode === null && shell.signalCode === null) await once(shell, 'exit');
         await Promise.all([...running.values()].map((one) => one.handle.ended()));
       })();
       return stopping;
@@ -209,15 +207,13 @@ function createHandle(child: DetachedProcess, logFile: string, logStart: number,
       else if (signal === 'SIGTERM') child.kill(stopSignal);
       else killGroup(child.pid, signal);
     },
-    async ended(withinMs = EXIT_MS) {
-      const timer = new AbortController();
-      // The child process does not keep Node running, but this timer does.
-      const late = delay(withinMs, 'late', { signal: timer.signal }).catch(() => 'cancelled');
-      const first = await Promise.race([exited, late]);
-      timer.abort();
-      if (first === 'late')
-        throw new Error(`${name} (process ${child.pid}) did not end within ${withinMs} ms. Next: kill -9 ${child.pid}`);
-    },
+    // The child process does not keep Node running, but this timer does.
+    ended: (withinMs = EXIT_MS) =>
+      unlessLate(systemClock, withinMs, exited, () =>
+        Promise.reject<never>(
+          new Error(`${name} (process ${child.pid}) did not end within ${withinMs} ms. Next: kill -9 ${child.pid}`),
+        ),
+      ),
   };
 }
 

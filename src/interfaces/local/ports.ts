@@ -1,5 +1,5 @@
 /** Loopback ports for private servers: finds free ones, and checks whether the expected server listens on one. */
-import { createConnection, createServer, type Server } from 'node:net';
+import { type AddressInfo, createConnection, createServer, type Server } from 'node:net';
 import { systemRandom } from '../../base/time/clock.js';
 
 export const LOOPBACK = '127.0.0.1';
@@ -16,7 +16,7 @@ export async function freePorts(wanted: readonly (number | readonly number[] | u
   const held: Server[] = [];
   try {
     for (const port of wanted) held.push(await hold(port));
-    return held.map(portOf);
+    return held.map((server) => (server.address() as AddressInfo).port);
   } finally {
     await Promise.all(held.map((server) => new Promise((resolve) => server.close(resolve))));
   }
@@ -43,12 +43,6 @@ function listen(port: number): Promise<Server | undefined> {
     server.once('error', () => resolve(undefined));
     server.listen({ port, host: LOOPBACK, exclusive: true }, () => resolve(server));
   });
-}
-
-function portOf(server: Server): number {
-  const address = server.address();
-  if (address === null || typeof address === 'string') throw new Error('A TCP listener has no port');
-  return address.port;
 }
 
 /**

@@ -11,6 +11,7 @@ import { type Guard, type Launch, type Running, searchPath } from './guard.js';
 import { ADVANCED_CONFIG, isFirstStart, removeInitialPolicies, writeInitialPolicies } from './initial-policies.js';
 import { LOOPBACK, respondsWith } from './ports.js';
 import { createServer, type PrivateServer, readLog } from './server.js';
+import type { ServiceOptions } from './services.js';
 
 // `localhost` and not the host's name: if that does not resolve, the node fails to start after 55 s.
 const NODE = 'muster@localhost';
@@ -35,32 +36,30 @@ export interface RabbitPorts {
   readonly management?: number;
 }
 
-export interface RabbitSettings {
-  readonly directory: string;
+export interface RabbitSettings
+  extends Pick<
+    ServiceOptions,
+    'directory' | 'rabbitmqLines' | 'rabbitmqPlugins' | 'rabbitmqFlags' | 'initialPolicies' | 'saveCpu'
+  > {
   readonly found: Found;
   readonly guard: Guard;
   readonly ports: RabbitPorts;
   readonly user: string;
   readonly password: string;
-  /** Extra lines for rabbitmq.conf. */
-  readonly lines?: readonly string[] | undefined;
-  readonly plugins?: readonly string[] | undefined;
-  /** Extra Erlang VM flags. */
-  readonly flags?: readonly string[] | undefined;
-  /** Set only if the node has no data yet. */
-  readonly policies: readonly object[];
-  readonly saveCpu: boolean;
   readonly log: (line: string) => void;
 }
 
 export function createRabbit(settings: RabbitSettings): PrivateServer {
-  const { directory, found, guard, ports, log } = settings;
+  const { directory, found, guard, ports, log, initialPolicies: policies = [] } = settings;
   const home = join(directory, 'rabbitmq');
   mkdirSync(home, { recursive: true, mode: 0o700 });
-  const importsPolicies = settings.policies.length > 0 && isFirstStart(home);
+  const importsPolicies = policies.length > 0 && isFirstStart(home);
   if (importsPolicies)
-    writeInitialPolicies(home, found.kind === 'binary' ? relative(directory, home) : CONTAINER_HOME, settings);
-  const plugins = [...(ports.management ? ['rabbitmq_management'] : []), ...(settings.plugins ?? [])];
+    writeInitialPolicies(home, found.kind === 'binary' ? relative(directory, home) : CONTAINER_HOME, {
+      ...settings,
+      policies,
+    });
+  const plugins = [...(ports.management ? ['rabbitmq_management'] : []), ...(settings.rabbitmqPlugins ?? [])];
   writeFileSync(join(home, 'enabled_plugins'), `[${plugins.join(',')}].\n`);
   const server = createServer({
     title: 'RabbitMQ',
@@ -80,6 +79,7 @@ export function createRabbit(settings: RabbitSettings): PrivateServer {
     await next();
   };
   return {
+    ...server,
     get pid() {
       return server.pid;
     },
@@ -87,11 +87,7 @@ export function createRabbit(settings: RabbitSettings): PrivateServer {
       await withEpmd(server.start);
       if (importsPolicies) removeInitialPolicies(home);
     },
-    kill: server.kill,
     restart: () => withEpmd(server.restart),
-    pause: server.pause,
-    resume: server.resume,
-    ended: server.ended,
   };
 }
 
@@ -133,7 +129,7 @@ async function startEpmd(path: string | undefined, { guard, ports }: RabbitSetti
 }
 
 function binaryLaunch(path: string, home: string, settings: RabbitSettings): Launch {
-  const { ports, saveCpu, flags = [] } = settings;
+  const { ports, saveCpu, rabbitmqFlags: flags = [] } = settings;
   const file = (name: string) => join(home, name);
   // An empty file, so that the machine's own rabbitmq-env.conf is not read: it would override the variables below.
   writeFileSync(file('env.conf'), '');
@@ -163,7 +159,7 @@ function binaryLaunch(path: string, home: string, settings: RabbitSettings): Lau
   return { name: 'rabbitmq', command: path, args: [], env, polite: true };
 }
 
-function configuration({ ports, user, password, lines = [] }: RabbitSettings): string {
+function configuration({ ports, user, password, rabbitmqLines: lines = [] }: RabbitSettings): string {
   const management = ports.management
     ? [`management.tcp.ip = ${LOOPBACK}`, `management.tcp.port = ${ports.management}`]
     : [];

@@ -41,17 +41,14 @@ export function redisUrl({ port, password }: { port: number; password: string })
 
 function binaryLaunch(path: string, home: string, { port, password, lines = [] }: RedisSettings): () => Launch {
   const file = join(home, 'redis.conf');
-  writeFileSync(
-    file,
-    configuration({ bind: LOOPBACK, port, home, password }) + lines.map((line) => `${line}\n`).join(''),
-    { mode: 0o600 },
-  );
+  const text = configuration(LOOPBACK, port, home, password) + lines.map((line) => `${line}\n`).join('');
+  writeFileSync(file, text, { mode: 0o600 });
   return () => ({ name: 'redis', command: path, args: [file], env: { PATH: searchPath() }, polite: true });
 }
 
 function inContainer(found: Found & { kind: 'container' }, home: string, settings: RedisSettings): () => Launch {
   const inside = '/data';
-  const text = configuration({ bind: '0.0.0.0', port: 6379, home: inside, password: settings.password });
+  const text = configuration('0.0.0.0', 6379, inside, settings.password);
   writeFileSync(join(home, 'redis.conf'), text, { mode: 0o600 });
   return () =>
     containerLaunch({
@@ -66,12 +63,7 @@ function inContainer(found: Found & { kind: 'container' }, home: string, setting
 }
 
 // The password is in this file and not an argument, since `ps` shows arguments to all users.
-function configuration({
-  bind,
-  port,
-  home,
-  password,
-}: Record<'bind' | 'home' | 'password', string> & { port: number }) {
+function configuration(bind: string, port: number, home: string, password: string): string {
   return [
     `bind ${bind}`,
     `port ${port}`,

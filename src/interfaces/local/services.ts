@@ -137,20 +137,16 @@ async function launch(options: LaunchOptions): Promise<Services> {
   const { user, password, redisPassword, ports } = state;
   const guard = startGuard({ directory, keepData, graceMs: keepData ? GRACE_MS : 0 });
   const shared = { directory, guard, log };
-  const {
-    rabbitmqLines: lines,
-    rabbitmqFlags: flags,
-    rabbitmqPlugins: plugins,
-    initialPolicies: policies = [],
-    redisLines,
-    saveCpu = false,
-  } = options;
-  const broker =
-    found.rabbitmq &&
-    createRabbit({ ...shared, found: found.rabbitmq, ports, user, password, lines, flags, plugins, policies, saveCpu });
+  const broker = found.rabbitmq && createRabbit({ ...options, guard, found: found.rabbitmq, ports, user, password });
   const redis =
     found.redis &&
-    createRedis({ ...shared, found: found.redis, port: ports.redis, password: redisPassword, lines: redisLines });
+    createRedis({
+      ...shared,
+      found: found.redis,
+      port: ports.redis,
+      password: redisPassword,
+      lines: options.redisLines,
+    });
   const postgres = found.postgres && createPostgres({ ...shared, found: found.postgres, port: ports.postgres! });
   // Waits for all, even if one fails. If the guard stopped while another one still starts, the error could name the
   // wrong cause.

@@ -4,6 +4,7 @@
 import type { Client } from '../../app/client/client.js';
 import type { HttpTask } from '../../app/manager/on-behalf/claimed-task.js';
 import { inBackground, type Loop, repeat } from '../../base/async/service.js';
+import { Turns } from '../../base/async/turns.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
 import type { Cancel } from '../../base/time/clock.js';
@@ -32,7 +33,6 @@ interface Held {
   readonly task: HttpTask;
   readonly instance: string;
   untrusted: Untrusted | undefined;
-  until: number;
   cancel: Cancel;
 }
 
@@ -55,9 +55,8 @@ export class McpAgent implements RunningWork {
   readonly #beats: Loop;
   readonly #held = new Map<string, Held>();
   readonly #capabilities = new Set<string>();
+  readonly #turns = new Turns();
   #instance: string | undefined;
-  #registering: Promise<void> = Promise.resolve();
-  #claiming: Promise<unknown> = Promise.resolve();
 
   constructor(client: Client, id: string) {
     this.id = id;
@@ -131,11 +130,9 @@ export class McpAgent implements RunningWork {
   claim(capabilities: readonly string[], waitMs: number, signal: AbortSignal): Promise<Claimed | undefined> {
     const { clock } = this.#client.instance.ports;
     const until = clock.monotonic() + waitMs;
-    const claimed = this.#claiming.then(() =>
+    return this.#turns.run(['claim'], () =>
       this.#claimNow(capabilities, Math.max(0, until - clock.monotonic()), signal),
     );
-    this.#claiming = claimed.catch(() => undefined);
-    return claimed;
   }
 
   async #claimNow(capabilities: readonly string[], waitMs: number, signal: AbortSignal): Promise<Claimed | undefined> {
@@ -155,7 +152,7 @@ export class McpAgent implements RunningWork {
     });
     const [task] = tasks;
     if (task === undefined) return undefined;
-    const held = { task, instance: holder, untrusted: task.untrusted, until: 0, cancel: () => undefined };
+    const held = { task, instance: holder, untrusted: task.untrusted, cancel: () => undefined };
     this.#held.set(task.id, held);
     const until = this.#keep(held);
     try {
@@ -219,20 +216,16 @@ export class McpAgent implements RunningWork {
    * replace the previous one.
    */
   #register(capabilities: readonly string[]): Promise<void> {
-    const registered = this.#registering.then(() => this.#registerNow(capabilities));
-    this.#registering = registered.catch(() => undefined);
-    return registered;
-  }
-
-  async #registerNow(capabilities: readonly string[]): Promise<void> {
-    if (this.#instance !== undefined && capabilities.every((name) => this.#capabilities.has(name))) return;
-    for (const name of capabilities) this.#capabilities.add(name);
-    const offered = [...this.#capabilities].map((name) => ({ name }));
-    const card = { agent_id: this.id, agent_name: this.id, capabilities: offered, tags: ['mcp'] };
-    const { instance } = await this.#agents.register(card, this.#instance);
-    this.#instance = instance;
-    this.#beats.start();
-    await waitForAgentQueues(this.#client.instance, this.id, [...this.#capabilities], 'once');
+    return this.#turns.run(['register'], async () => {
+      if (this.#instance !== undefined && capabilities.every((name) => this.#capabilities.has(name))) return;
+      for (const name of capabilities) this.#capabilities.add(name);
+      const offered = [...this.#capabilities].map((name) => ({ name }));
+      const card = { agent_id: this.id, agent_name: this.id, capabilities: offered, tags: ['mcp'] };
+      const { instance } = await this.#agents.register(card, this.#instance);
+      this.#instance = instance;
+      this.#beats.start();
+      await waitForAgentQueues(this.#client.instance, this.id, [...this.#capabilities], 'once');
+    });
   }
 
   async #beat(): Promise<void> {
@@ -265,18 +258,13 @@ export class McpAgent implements RunningWork {
     const { ports, emitter } = this.#client.instance;
     const { clock } = ports;
     held.cancel();
-    held.until = clock.now() + IDLE_TIMEOUT_MS;
     held.cancel = clock.after(IDLE_TIMEOUT_MS, () => {
       const why = `The model did not complete the task within ${IDLE_TIMEOUT_MS / 60_000} minutes, or say that it goes on`;
       inBackground(emitter, `give up ${task.id}`, this.fail(task.id, task.token, why));
     });
     const { timeout_seconds: limit, deadline_at: deadline } = task;
-    const ends = [
-      held.until,
-      ...(limit === undefined ? [] : [clock.now() + limit * 1000]),
-      ...(deadline === undefined ? [] : [Date.parse(deadline)]),
-    ];
-    return isoTime(Math.min(...ends));
+    const end = clock.now() + Math.min(IDLE_TIMEOUT_MS, (limit ?? Infinity) * 1000);
+    return isoTime(deadline === undefined ? end : Math.min(end, Date.parse(deadline)));
   }
 }
 

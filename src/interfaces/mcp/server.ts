@@ -10,11 +10,11 @@ import {
 import { z } from 'zod';
 import type { Client } from '../../app/client/client.js';
 import { reportFailure } from '../../base/async/service.js';
+import { unlessLate } from '../../base/async/within.js';
 import { absentBus, brokerRequired } from '../../base/bus/absent-bus.js';
 import { TimedOut } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
-import type { Cancel } from '../../base/time/clock.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Principal } from '../../core/access/contract.js';
 import { runAs } from '../../core/context/running-work.js';
@@ -151,19 +151,11 @@ async function withTimeout<T>(
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const over = new AbortController();
-  let cancel: Cancel = () => undefined;
-  const late = new Promise<never>((_, reject) => {
-    cancel = client.instance.ports.clock.after(MAX_MS, () => {
-      const error = TimedOut(name, MAX_MS);
-      over.abort(error);
-      reject(error);
-    });
+  const running = work(AbortSignal.any([over.signal, cancelled]));
+  return unlessLate(client.instance.ports.clock, MAX_MS, running, () => {
+    over.abort(TimedOut(name, MAX_MS));
+    return Promise.reject<never>(over.signal.reason);
   });
-  try {
-    return await Promise.race([work(AbortSignal.any([over.signal, cancelled])), late]);
-  } finally {
-    cancel();
-  }
 }
 
 /** The text of an error for the model: cause, effect and next step. */

@@ -1,11 +1,10 @@
 // ListTasks: a caller's tasks of one capability, the most recently changed first.
 import { type Task as A2aTask, type ListTasksRequest, type ListTasksResponse, TaskState } from '@a2a-js/sdk';
 import { z } from 'zod';
-import type { Instance } from '../../../app/instance.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Task } from '../../../core/tasks/contract.js';
 import { eachTask } from '../../../core/tasks/views/list.js';
-import type { Guest } from '../../../modules/tenancy/exposure/guest.js';
+import type { HandlerDeps } from './handler.js';
 import { AGENT_LABEL, CONTEXT_LABEL, contextOf } from './status.js';
 import type { TaskView } from './task-view.js';
 
@@ -24,10 +23,7 @@ const listRequest = z.object({
   includeArtifacts: z.boolean().default(false),
 });
 
-export interface ListDeps {
-  readonly instance: Instance;
-  readonly guest: Guest;
-  readonly capability: string;
+interface ListDeps extends HandlerDeps {
   readonly viewOf: (task: Task) => TaskView;
 }
 
@@ -38,12 +34,8 @@ async function newestTasks({ instance, guest, capability }: ListDeps, contextId:
   const found: Task[] = [];
   for (const filter of filters) {
     const labels = { ...guest.labels, [AGENT_LABEL]: capability, ...filter };
-    for await (const task of eachTask(instance.ports.tasks, {
-      labels,
-      roots: true,
-      outline: true,
-      limit: MAX_LISTED,
-    })) {
+    const query = { labels, roots: true, outline: true, limit: MAX_LISTED };
+    for await (const task of eachTask(instance.ports.tasks, query)) {
       if (guest.owns(task) && (contextId === '' || contextOf(task) === contextId)) found.push(task);
       if (found.length === MAX_LISTED) return found;
     }

@@ -9,8 +9,8 @@ import { type Projection, projectEntries } from '../../../core/data/output/proje
 import { readStreamPages } from '../../../core/data/output/stream.js';
 import { TaskNotFound } from '../../../core/queue/task/errors.js';
 import { isFinal, type Task } from '../../../core/tasks/contract.js';
-import type { Guest } from '../../../modules/tenancy/exposure/guest.js';
 import { Dialogue } from './dialogue.js';
+import type { HandlerDeps } from './handler.js';
 import { partsOf, partsOfChunks, textPart, urlPart } from './parts.js';
 import { contextOf, MESSAGE_LABEL, messageOf, questionMessage, statusOf } from './status.js';
 
@@ -38,13 +38,7 @@ export interface ShowOptions {
   readonly includeArtifacts?: boolean | undefined;
 }
 
-export interface TaskViewDeps {
-  readonly instance: Instance;
-  readonly guest: Guest;
-  readonly capability: string;
-  /** The endpoint of the capability. */
-  readonly url: string;
-}
+type TaskViewDeps = Omit<HandlerDeps, 'admit'>;
 
 export class TaskView {
   readonly instance: Instance;

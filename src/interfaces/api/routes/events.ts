@@ -1,11 +1,11 @@
 // Routes for live events; see docs/integrations/http.md. websocket-server.ts serves the WebSocket itself.
 
-import { InvalidInput } from '../../../base/errors/errors.js';
 import { UpgradeRequired } from '../../../base/errors/http-errors.js';
 import { UNBUFFERED } from '../../../base/net/sse.js';
 import { validate } from '../../../base/validation/validate.js';
 import { workOf } from '../../operations/scoping.js';
 import { eventQuery, socketQuery, sseStream } from '../live-events.js';
+import { resumeAfter } from '../output-stream.js';
 import { type Route, route } from '../route.js';
 
 const COMMON = {
@@ -29,7 +29,11 @@ export const eventRoutes: readonly Route[] = [
     responses: { 200: { description: 'An unbounded event stream.', content: 'text/event-stream' } },
     errors: ['OVERLOADED', 'NOT_SUPPORTED'],
     async handle({ services: { live }, query, headers, address, principal, signal }) {
-      const { after, ...filter } = withLastEventId(headers['last-event-id'], query);
+      const { after, ...filter } = validate(
+        eventQuery,
+        { ...query, after: resumeAfter({ headers }, query.after) },
+        'The last-event-id header',
+      );
       const caller = { principal, credentials: { headers, address } };
       const allowed = live.open('sse', caller, signal);
       const [place, select] = await Promise.all([live.place(after), live.selector(filter, caller)]);
@@ -51,11 +55,3 @@ export const eventRoutes: readonly Route[] = [
     },
   }),
 ];
-
-/** The query, with `after` taken from the last-event-id header if present. */
-function withLastEventId(header: string | string[] | undefined, query: Parameters<typeof validate>[1]) {
-  const given = query as { after?: string | undefined };
-  if (header === undefined || header === '') return validate(eventQuery, given, 'The query');
-  if (typeof header !== 'string') throw InvalidInput('The last-event-id header', 'it was sent twice; send it once');
-  return validate(eventQuery, { ...given, after: header }, 'The last-event-id header');
-}

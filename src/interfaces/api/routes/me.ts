@@ -5,7 +5,7 @@ import { caller, highestRole } from '../../../core/access/contract.js';
 import type { Authenticator } from '../../../core/access/store.js';
 import { NO_WORK } from '../../operations/scoping.js';
 import { actorOf } from '../actor.js';
-import { ok, route } from '../route.js';
+import { type Call, ok, route } from '../route.js';
 
 export const showCaller = route({
   method: 'GET',
@@ -38,10 +38,9 @@ export const showCaller = route({
 });
 
 /** Whether the same request would be accepted without credentials. */
-function isOpen(authenticator: Authenticator, headers: Headers, address: string): Promise<boolean> {
+function isOpen(authenticator: Authenticator, headers: Call['headers'], address: string): Promise<boolean> {
   return authenticator.authenticate({ headers, address }).then(
     () => true,
     () => false,
   );
 }
-type Headers = Parameters<Authenticator['authenticate']>[0]['headers'];

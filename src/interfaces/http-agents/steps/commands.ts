@@ -135,16 +135,9 @@ export class Commands {
     // Without its input, the wait stays as after a crash before the submission.
     const create = async (idempotencyKey: string) =>
       deferred ? this.#deps.onNeeded(name) : submitTask(client.instance, task, origin, { idempotencyKey });
-    if (group !== undefined && !this.#groups.has(group)) this.#groups.set(group, {});
     const submits = { capability: task.capability, input: task.parameters, isDeferred: deferred === true };
-    const step = {
-      kind: 'task',
-      name,
-      read,
-      submits,
-      group: this.#groups.get(group ?? ''),
-      ...undoOf(command),
-    } as const;
+    const identity = group === undefined ? undefined : this.#groups.getOrInsert(group, {});
+    const step = { kind: 'task', name, read, submits, group: identity, ...undoOf(command) } as const;
     // As context.subtask(): the step keeps its task when the handler is retried.
     if (isInternal(name))
       return {

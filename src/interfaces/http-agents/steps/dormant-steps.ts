@@ -109,8 +109,7 @@ export class DormantSteps implements DormantWaits {
     // The activity of the workflow shows these.
     for (const wait of this.#waiting.values()) if (this.#woken.add(wait).size === MAX_NAMED) break;
     this.#wakeFirst(now);
-    const running: string[] = [];
-    for (const name of this.#running) if (running.push(name) === MAX_NAMED) break;
+    const running = this.#running.values().take(MAX_NAMED);
     return [...this.#active, ...running, ...[...this.#woken].map(({ command }) => command.name)];
   }
 

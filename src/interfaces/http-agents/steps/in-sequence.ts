@@ -4,6 +4,7 @@
 
 import type { Instance } from '../../../app/instance.js';
 import { onAbort } from '../../../base/async/on-abort.js';
+import { within } from '../../../base/async/within.js';
 import type { AttemptRef } from '../agents.js';
 
 /** After this time, a turn no longer waits for the previous one. */
@@ -13,7 +14,7 @@ interface Serving {
   readonly turn: number;
   readonly abandoned: AbortController;
   /** Releases the next turn. */
-  onEnded: () => void;
+  readonly ended: PromiseWithResolvers<void>;
 }
 
 const serving = new WeakMap<Instance, Map<string, Serving>>();
@@ -24,31 +25,22 @@ export async function inSequence<T>(
   { attempt, turn, signal }: { attempt: AttemptRef; turn: number; signal: AbortSignal | undefined },
   serve: (abandoned: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const byAttempt = serving.get(instance) ?? new Map<string, Serving>();
-  serving.set(instance, byAttempt);
+  const byAttempt = serving.getOrInsert(instance, new Map());
   const key = `${attempt.token} ${attempt.task}`;
   const previous = byAttempt.get(key);
-  const own: Serving = { turn, abandoned: new AbortController(), onEnded: () => undefined };
+  const own: Serving = { turn, abandoned: new AbortController(), ended: Promise.withResolvers() };
   const isLatest = previous === undefined || previous.turn < turn;
   if (isLatest) byAttempt.set(key, own);
   const unsubscribe = onAbort(signal, () => own.abandoned.abort());
   try {
-    if (previous !== undefined && isLatest) await end(instance, previous);
+    if (previous !== undefined && isLatest) {
+      previous.abandoned.abort();
+      await within(instance.ports.clock, MAX_WAIT_MS, previous.ended.promise);
+    }
     return await serve(own.abandoned.signal);
   } finally {
     unsubscribe();
     if (byAttempt.get(key) === own) byAttempt.delete(key);
-    own.onEnded();
+    own.ended.resolve();
   }
-}
-
-function end({ ports }: Instance, previous: Serving): Promise<void> {
-  return new Promise((resolve) => {
-    const cancelTimer = ports.clock.after(MAX_WAIT_MS, resolve);
-    previous.onEnded = () => {
-      cancelTimer();
-      resolve();
-    };
-    previous.abandoned.abort();
-  });
 }

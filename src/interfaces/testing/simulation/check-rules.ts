@@ -60,8 +60,7 @@ export class RuleChecker {
   }
 
   #holdsSlot(limit: string, task: string, holds: boolean): void {
-    const holding = this.#holding.get(limit) ?? new Set();
-    this.#holding.set(limit, holding);
+    const holding = this.#holding.getOrInsert(limit, new Set());
     if (!holds) holding.delete(task);
     else if (!holding.has(task)) {
       holding.add(task);
@@ -98,8 +97,7 @@ export class RuleChecker {
   }
 
   #probe({ breaker, holder, leaseMs, at }: EntryOf<'probe'>): void {
-    const live = this.#probes.get(breaker) ?? new Map<string, number>();
-    this.#probes.set(breaker, live);
+    const live = this.#probes.getOrInsert(breaker, new Map());
     for (const [other, until] of live)
       if (other !== holder && until > at)
         this.#fail(

@@ -6,6 +6,7 @@ import { Instance, type Ports } from '../../../app/instance.js';
 import { startManager } from '../../../app/manager/manager.js';
 import type { Bus } from '../../../base/bus/port.js';
 import { type Config, isolatedConfig } from '../../../base/process/config.js';
+import { sleep } from '../../../base/time/clock.js';
 import type { AgentOptions } from '../../../core/worker/agent-options.js';
 import type { Offer } from '../../../core/worker/capability.js';
 import { BusLink } from './bus-link.js';
@@ -46,7 +47,7 @@ export interface Member {
 }
 
 /** When a machine is lost, RabbitMQ closes its connections after it missed heartbeats for this long. */
-const HEARTBEATS_MISSED_MS = 14_000;
+export const HEARTBEATS_MISSED_MS = 14_000;
 const RESTART_MS = 1000;
 /** How long a process takes to reconnect. */
 const RECONNECT_MS = 300;
@@ -163,7 +164,7 @@ export class Fleet {
   #selfOf(process: SimulatedProcess): Self {
     return {
       process,
-      sleep: (ms) => new Promise((resolve) => process.clock.after(ms, resolve)),
+      sleep: (ms) => sleep(process.clock, ms),
       crash: () => {
         const { world } = this.#deps;
         world.record({ at: world.at, by: String(process), what: 'fault', text: `${process} crashes in a handler` });

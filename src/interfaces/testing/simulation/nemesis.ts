@@ -1,10 +1,8 @@
 // Injects the faults of a simulation. A fault with a duration ends when that elapses, or when all faults are healed.
 import { type Fault, type FaultKind, faultText, isEverywhere } from './faults.js';
 import type { Fleet, Member } from './fleet.js';
+import { HEARTBEATS_MISSED_MS } from './fleet.js';
 import type { SimulatedWorld } from './world.js';
-
-/** RabbitMQ closes a connection after it missed heartbeats for this long. */
-const HEARTBEATS_MISSED_MS = 14_000;
 
 type End = (() => void) | undefined;
 interface Scene {
@@ -18,34 +16,16 @@ const share = (fault: Fault): number => fault.share ?? 1;
 /** Begins a fault of each kind. Returns a function that ends it, if it has a duration. */
 const injectors: { readonly [K in Exclude<FaultKind, 'rewind'>]: (scene: Scene, member: Member, fault: Fault) => End } =
   {
-    kill({ fleet }, _, fault) {
-      fleet.kill(fault.who, ms(fault));
-      return undefined;
-    },
-    vanish({ fleet }, _, fault) {
-      fleet.vanish(fault.who, ms(fault));
-      return undefined;
-    },
-    gone({ fleet }, _, fault) {
-      fleet.vanish(fault.who, Number.POSITIVE_INFINITY);
-      return undefined;
-    },
-    restart({ fleet }, _, fault) {
-      void fleet.restart(fault.who);
-      return undefined;
-    },
+    kill: ({ fleet }, _, fault) => void fleet.kill(fault.who, ms(fault)),
+    vanish: ({ fleet }, _, fault) => void fleet.vanish(fault.who, ms(fault)),
+    gone: ({ fleet }, _, fault) => void fleet.vanish(fault.who, Number.POSITIVE_INFINITY),
+    restart: ({ fleet }, _, fault) => void fleet.restart(fault.who),
     pause(scene, member, fault) {
       member.process.pause();
       return whileSilent(scene, member, fault, () => member.process.resume());
     },
-    cut_broker({ fleet }, member) {
-      fleet.breakConnection(member);
-      return undefined;
-    },
-    cut_store(_, { storeLink }) {
-      storeLink.cut();
-      return undefined;
-    },
+    cut_broker: ({ fleet }, member) => void fleet.breakConnection(member),
+    cut_store: (_, { storeLink }) => void storeLink.cut(),
     part_broker(scene, member, fault) {
       member.busLink.partition(fault.way ?? 'both');
       return whileSilent(scene, member, fault, () => member.busLink.heal());

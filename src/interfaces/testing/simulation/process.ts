@@ -81,9 +81,7 @@ export class SimulatedProcess {
   resume(): void {
     if (this.#state !== 'paused') return;
     this.#state = 'running';
-    const backlog = this.#backlog;
-    this.#backlog = [];
-    for (const action of backlog) this.#time.after(0, () => this.run(action));
+    for (const action of this.#backlog.splice(0)) this.#time.after(0, () => this.run(action));
   }
 
   #after(ms: number, callback: () => void): Cancel {
