@@ -25,10 +25,7 @@ export const nodeCheck: Checker = {
   },
 };
 
-/**
- * Node 20 skips the check for a .js file that looks like an ES module, so a copy is checked in each possible format.
- * One format must pass.
- */
+/** A bundler reads a .js file in either format, so a copy is checked in each possible format. One must pass. */
 async function syntaxErrors(file: string, options: CheckOptions): Promise<Finding[]> {
   const errors: Finding[] = [];
   for (const extension of file.endsWith('.js') ? await formatsIn(options.checkout, dirname(file)) : [file.slice(-3)]) {

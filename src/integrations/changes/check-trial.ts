@@ -78,9 +78,7 @@ export class CheckTrial implements Case {
         message: 'the code calls structuredClone(), so the fields that it reads were not compared',
       });
     this.record = record;
-    this.ended = new Promise((resolve) => {
-      this.#resolve = resolve;
-    });
+    ({ promise: this.ended, resolve: this.#resolve } = Promise.withResolvers<CheckedWorkflow>());
   }
 
   attach(execution: Execution): void {
@@ -163,8 +161,7 @@ export class CheckTrial implements Case {
 
   answer(step: Step, isResumed: boolean): Promise<StepEnd> {
     const isDue = !isResumed && this.#resolve !== undefined;
-    if (isDue && !this.#answers.has(step.name)) this.#answers.set(step.name, this.#wouldStart(step));
-    const end = isDue ? this.#answers.get(step.name) : undefined;
+    const end = isDue ? this.#answers.getOrInsertComputed(step.name, () => this.#wouldStart(step)) : undefined;
     if (end === undefined) this.#open += 1;
     this.#onActivity();
     return end === undefined ? never() : Promise.resolve(end);

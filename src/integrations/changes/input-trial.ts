@@ -44,8 +44,8 @@ export async function tryInputs(
 class InputTrial implements Case {
   readonly stallMs = 1000;
   readonly record: WorkflowRecord;
-  readonly ended: Promise<Judgement>;
-  #resolve!: (judgement: Judgement) => void;
+  readonly #judged = Promise.withResolvers<Judgement>();
+  readonly ended = this.#judged.promise;
   #cancelTimer: Cancel | undefined;
 
   constructor(id: string, type: string, input: string) {
@@ -61,9 +61,6 @@ class InputTrial implements Case {
       doing: {},
       entries: [],
     };
-    this.ended = new Promise((resolve) => {
-      this.#resolve = resolve;
-    });
   }
 
   attach(): void {
@@ -97,6 +94,6 @@ class InputTrial implements Case {
 
   #end(judgement: Judgement): void {
     this.#cancelTimer?.();
-    this.#resolve(judgement);
+    this.#judged.resolve(judgement);
   }
 }

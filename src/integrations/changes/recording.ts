@@ -67,11 +67,12 @@ export class Recording {
       const { name, kind } = step;
       const proposal = progress.roleOf(name) === 'tool' ? proposalOf(progress, name) : undefined;
       if (proposal !== undefined) {
-        const call = calls.get(callOf(name)) ?? this.#add({ kind: 'tool', ...proposal }, this.toolKey(proposal));
-        calls.set(callOf(name), call);
+        const call = calls.getOrInsertComputed(callOf(name), () =>
+          this.#add({ kind: 'tool', ...proposal }, this.toolKey(proposal)),
+        );
         if (kind !== 'approval') call.end = step;
         else Object.assign(call, { approval: step, action: { ...call.action, decision: decisionOf(step) } });
-      } else if (isModelCall(step)) push(this.#answers, requestOf(step), step);
+      } else if (isModelCall(step)) this.#answers.getOrInsert(requestOf(step), []).push(step);
       else if (isAction(progress, step)) {
         const submits = step.task === undefined ? undefined : record.subtasks?.[step.task];
         const action = {
@@ -145,7 +146,7 @@ export class Recording {
   #add(action: Action, key: string): RecordedAction {
     const recorded = { action };
     this.actions.push(recorded);
-    push(this.#unused, key, recorded);
+    this.#unused.getOrInsert(key, []).push(recorded);
     return recorded;
   }
 }
@@ -229,9 +230,4 @@ function removeField(value: unknown, [name, ...rest]: readonly string[]): boolea
   if (Array.isArray(value)) return value.map((item) => removeField(item, [name!, ...rest])).includes(true);
   if (typeof value !== 'object' || value === null || !Object.hasOwn(value, name!)) return false;
   return rest.length > 0 ? removeField(Reflect.get(value, name!), rest) : Reflect.deleteProperty(value, name!);
-}
-
-function push<Key, Value>(lists: Map<Key, Value[]>, key: Key, value: Value): void {
-  if (!lists.has(key)) lists.set(key, []);
-  lists.get(key)!.push(value);
 }

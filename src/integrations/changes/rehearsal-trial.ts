@@ -63,9 +63,7 @@ export class RehearsalTrial implements Case {
     this.record = record;
     this.#recording = recording;
     this.#reusesAnswers = reusesAnswers;
-    this.ended = new Promise((resolve) => {
-      this.#resolve = resolve;
-    });
+    ({ promise: this.ended, resolve: this.#resolve } = Promise.withResolvers<Performance>());
   }
 
   attach(execution: Execution): void {
@@ -118,7 +116,7 @@ export class RehearsalTrial implements Case {
     const { progress, roles } = this.#execution!;
     const proposal = roles.of(name) === 'tool' ? proposalOf(progress, name) : undefined;
     if (proposal !== undefined) {
-      const call = this.#match(callOf(name), () => this.#recording.toolCall(proposal));
+      const call = this.#matches.getOrInsertComputed(callOf(name), () => this.#recording.toolCall(proposal));
       const recorded = kind === 'approval' ? call?.approval : call?.end;
       if (call === undefined && this.#recording.hasAbandoned(proposal))
         return this.#abandon({ kind: 'tool', ...proposal });
@@ -142,7 +140,7 @@ export class RehearsalTrial implements Case {
     )
       return this.#abandon(kind === 'sleep' ? { kind: 'event', name: shownStep(name) } : actionOf(step));
     if (kind === 'sleep') return this.#count(name) ?? this.#inTurn({ kind, name, number: Number.POSITIVE_INFINITY });
-    const match = this.#match(name, () => this.#recording.step(step));
+    const match = this.#matches.getOrInsertComputed(name, () => this.#recording.step(step));
     if (match === undefined) return this.#diverge(name, actionOf(step));
     this.#taken.set(name, { ...match.action, ...actionOf(step) });
     this.#noteIfEarly(match);
@@ -156,9 +154,9 @@ export class RehearsalTrial implements Case {
 
   #modelCall(name: string, role: AiRole): Promise<StepEnd> | undefined {
     if (this.#divergence !== undefined) return never();
-    if (!this.#reused.has(name))
-      this.#reused.set(name, this.#reusesAnswers ? this.#recordedAnswer(name, role) : undefined);
-    const recorded = this.#reused.get(name);
+    const recorded = this.#reused.getOrInsertComputed(name, () =>
+      this.#reusesAnswers ? this.#recordedAnswer(name, role) : undefined,
+    );
     return recorded === undefined ? this.#count(name) : this.#inTurn(recorded);
   }
 
@@ -171,11 +169,6 @@ export class RehearsalTrial implements Case {
   #count(name: string): Promise<never> | undefined {
     this.#unrecorded += 1;
     return this.#unrecorded > MAX_UNRECORDED ? this.#diverge(name, { kind: 'step', name: shownStep(name) }) : undefined;
-  }
-
-  #match(key: string, find: () => RecordedAction | undefined): RecordedAction | undefined {
-    if (!this.#matches.has(key)) this.#matches.set(key, find());
-    return this.#matches.get(key);
   }
 
   /** The step had lost a race, and had not ended when the recorded workflow did. */

@@ -107,11 +107,7 @@ async function send(method: string, path: string, body: unknown, idempotencyKey?
     ...(body === undefined ? {} : { 'content-type': 'application/json' }),
     ...(idempotencyKey === undefined ? {} : { 'idempotency-key': idempotencyKey }),
   };
-  try {
-    return await fetch(path, { method, headers, ...(body === undefined ? {} : { body: JSON.stringify(body) }) });
-  } catch {
-    throw unreachable(method);
-  }
+  return fetch(path, { method, headers, body: JSON.stringify(body) }).catch(() => Promise.reject(unreachable(method)));
 }
 
 function unreachable(method: string): Problem {

@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { API_UNREACHABLE, call, caller } from './api.js';
+import { API_UNREACHABLE, call, caller, mayOperate } from './api.js';
 import { ago, duration, type Mark as Kind } from './format.js';
 import type { Loaded } from './load.js';
 import { saved } from './saved.js';
@@ -110,13 +110,10 @@ interface ActionProps {
 const isRepeatedClick = ({ detail }: MouseEvent): boolean => detail > 1;
 
 export function Action({ label, run, main = false, confirm, shortcut, forAll = false }: ActionProps) {
-  const [state, setState] = useState<{
-    readonly isBusy?: boolean;
-    readonly problem?: string;
-  }>({});
+  const [state, setState] = useState<{ readonly isBusy?: boolean; readonly problem?: string }>({});
   if (saved !== undefined) return null;
   const role = caller.value?.role;
-  const isForbidden = !forAll && role !== undefined && role !== 'operator' && role !== 'admin';
+  const isForbidden = !forAll && role !== undefined && !mayOperate();
   const refusal = isForbidden ? `This requires the operator role, and your role is ${role}.` : undefined;
   const press = async (event: MouseEvent): Promise<void> => {
     if (state.isBusy || isRepeatedClick(event)) return;

@@ -10,6 +10,7 @@ import type { listDeadLetters } from '../operations/dead-letters.js';
 import { Ago, Count, WithData } from './components.js';
 import { count } from './format.js';
 import { useLoad } from './load.js';
+import { Fact } from './panel/facts.js';
 import { Replay, ReplayOutcome, ReplayProgress } from './replay.js';
 import { address, at, go, setQuery } from './router.js';
 import { isScoped, letterFilters, listUrl } from './scope/scope.js';
@@ -168,25 +169,20 @@ function Group({ group, letter, reload, onReplayed }: GroupProps) {
       <h2>{group.code}</h2>
       <Messages group={group} />
       <dl class="facts">
-        <dt>{group.subscriptions === undefined ? 'Capability' : 'Receiver'}</dt>
-        <dd>
+        <Fact name={group.subscriptions === undefined ? 'Capability' : 'Receiver'}>
           {receiversOf(group)}
           {group.agents.length > 0 && `, on ${group.agents.join(', ')}`}
-        </dd>
-        <dt>Seen</dt>
-        <dd>
+        </Fact>
+        <Fact name="Seen">
           first <Ago at={group.first_seen} />, last <Ago at={group.last_seen} />
-        </dd>
+        </Fact>
         {/* Successes are not recorded by tenant, nor for subscriptions. */}
         {((tenant === undefined && group.subscriptions === undefined) || group.changes.length > 0) && (
-          <>
-            <dt>Changes</dt>
-            <dd>
-              {group.changes.length === 0
-                ? 'nothing has changed'
-                : group.changes.map((each) => <Change key={JSON.stringify(each)} change={each} />)}
-            </dd>
-          </>
+          <Fact name="Changes">
+            {group.changes.length === 0
+              ? 'nothing has changed'
+              : group.changes.map((each) => <Change key={JSON.stringify(each)} change={each} />)}
+          </Fact>
         )}
       </dl>
       <Replay group={group} reload={changed} onReplayed={onReplayed} />

@@ -14,7 +14,7 @@ import type { listJournal } from '../operations/journal.js';
 import type { listQueues } from '../operations/queues.js';
 import { API_UNREACHABLE, get, mayOperate } from './api.js';
 import { Action, Ago, ask, CloseBreaker, formatTime, PageCount, post, Status, Table } from './components.js';
-import { count, duration, type Mark as MarkKind } from './format.js';
+import { count, duration, type Mark as MarkKind, MINUTE } from './format.js';
 import { type Loaded, useLoad } from './load.js';
 import { Releases } from './releases.js';
 import { at } from './router.js';
@@ -47,13 +47,12 @@ export function Fleet() {
   );
 }
 
-const MINUTE_MS = 60_000;
 let autonomy: { readonly at: number; readonly answer: Autonomy } | undefined;
 
 /** The share changes slowly and the response is large, so it is fetched once a minute. */
 function AutonomyShare() {
   const { data } = useLoad<Autonomy>('/api/v1/autonomy?days=7', async (address) => {
-    if (autonomy === undefined || Date.now() - autonomy.at > MINUTE_MS)
+    if (autonomy === undefined || Date.now() - autonomy.at > MINUTE)
       autonomy = { at: Date.now(), answer: await get<Autonomy>(address) };
     return autonomy.answer;
   });
@@ -138,7 +137,7 @@ function Agents({ agents }: { readonly agents: Loaded<Page<AgentRecord>> }) {
             </a>
           </th>
           <td>
-            <AgentState state={shownStatus({ status, draining, stalled_since })} />
+            <Status state={stateOfAgent(shownStatus({ status, draining, stalled_since }))} />
           </td>
           <td class="right">
             {Math.min(in_flight, capacity)} of {capacity}
@@ -433,6 +432,4 @@ function Journal() {
 
 const AGENT_MARKS = { active: 'done', busy: 'run', draining: 'hold', stalled: 'alert', offline: 'off' } as const;
 
-function AgentState({ state }: { readonly state: ShownStatus }) {
-  return <Status state={[AGENT_MARKS[state], state]} />;
-}
+const stateOfAgent = (state: ShownStatus) => [AGENT_MARKS[state], state] as const;

@@ -6,10 +6,10 @@ import { RESUMED, undoneBy } from '../../core/queue/task/rules/of-workflow.js';
 import type { Task, TaskState } from '../../core/tasks/contract.js';
 import { stateName } from '../../core/tasks/rules/state-names.js';
 
-const SECOND = 1000;
-const MINUTE = 60 * SECOND;
-const HOUR = 60 * MINUTE;
-const DAY = 24 * HOUR;
+export const SECOND = 1000;
+export const MINUTE = 60 * SECOND;
+export const HOUR = 60 * MINUTE;
+export const DAY = 24 * HOUR;
 
 /** 480 -> '480 ms', 61_000 -> '1 min 1 s'. A negative duration, which clock skew can cause, is shown as 0. */
 export function duration(ms: number): string {
@@ -45,16 +45,12 @@ export function costText({ usd, ...others }: Readonly<Record<string, number>>): 
 }
 
 /** A task's title: its key in the run, or else its capability or pattern. */
-export function titleOf({
-  key,
-  capability,
-  parameters,
-  path,
-}: Pick<Task, 'key' | 'capability' | 'parameters' | 'path'>): string {
+export function titleOf(task: Pick<Task, 'key' | 'capability' | 'parameters' | 'path'>): string {
+  const { key, capability, parameters, path } = task;
   if (undoneBy(parameters) !== undefined) return `Undo the steps of ${capability}`;
   if (path !== undefined) return path;
   if (key !== '') return key;
-  const name = patternOf({ capability, parameters })?.pattern.pattern;
+  const name = patternOf(task)?.pattern.pattern;
   return name === undefined ? capability : `Pattern ${name}`;
 }
 

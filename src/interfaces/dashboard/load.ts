@@ -14,7 +14,7 @@ export interface Loaded<T> {
 /**
  * The next request waits this multiple of the last one's duration, so a tab uses at most a fifth of the server's time.
  */
-const BACKOFF_FACTOR = 4;
+export const BACKOFF_FACTOR = 4;
 
 /**
  * Reloads after each change, with at most one request in flight. Loads nothing if `path` is undefined. `read` replaces

@@ -262,10 +262,7 @@ function goToItem(position: number): void {
 
 function ShortcutsDialog() {
   const dialog = useRef<HTMLDialogElement>(null);
-  const [isFirst, setFirst] = useState(true);
   useEffect(() => {
-    if (!isFirst) return;
-    setFirst(false);
     listenToKeys({
       ...Object.fromEntries(Array.from({ length: 9 }).map((_, i) => [`${i + 1}`, () => goToItem(i)])),
       '/': () => document.getElementById('find')?.focus(),
@@ -276,7 +273,7 @@ function ShortcutsDialog() {
         if (id !== undefined) go(lists.get(list) ?? at([list]));
       },
     });
-  }, [isFirst]);
+  }, []);
   return (
     <dialog ref={dialog} aria-labelledby="keys">
       <h2 id="keys">Keyboard shortcuts</h2>

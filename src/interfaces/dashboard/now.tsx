@@ -97,12 +97,10 @@ function fleet({ agents, slots, finished_last_minute: finished }: Overview): str
 
 function Needs({ overview, reload }: { readonly overview: Overview; readonly reload: () => void }) {
   const [opened, setOpened] = useState<readonly NeedKind[]>([]);
-  const kinds = [...new Set(overview.needs.map(({ kind }) => kind))];
-  if (kinds.length === 0) return null;
+  if (overview.needs.length === 0) return null;
   return (
     <ul class="rows" aria-label="Needs attention">
-      {kinds.flatMap((kind) => {
-        const all = overview.needs.filter((need) => need.kind === kind);
+      {[...Map.groupBy(overview.needs, ({ kind }) => kind)].flatMap(([kind, all]) => {
         const isOpen = opened.includes(kind) || all.length <= MAX_SHOWN + 1;
         const shown = isOpen ? all : all.slice(0, MAX_SHOWN);
         const hidden = all.length - shown.length + (overview.more[kind] ?? 0);
@@ -161,7 +159,7 @@ function NeedRow({ need, reload }: { readonly need: Need; readonly reload: () =>
 /** The buttons for an item, or the command that fixes it if it has none. */
 function Repair({ need, reload }: { readonly need: Need; readonly reload: () => void }) {
   const { kind, fingerprint, capability = '', task = '', breaker = '', vote = '', trigger = '', command } = need;
-  const doing = (path: string, body?: unknown) => () => post(path, body).then(reload);
+  const doing = (path: string) => () => post(path).then(reload);
   switch (kind) {
     case 'failures':
       return <ViewLink to={at(['failures', fingerprint ?? ''])} label="Inspect and replay" />;

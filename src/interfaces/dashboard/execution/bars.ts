@@ -77,11 +77,9 @@ const foldSpans = new WeakMap<Fold, readonly Span[]>();
 function spansOfFold(fold: Fold): readonly Span[] {
   let spans = foldSpans.get(fold);
   if (spans === undefined) {
-    const all = fold.members.flatMap(spansOf);
-    const styles = [...new Set(all.map(({ style }) => style))].sort((a, b) => layerOf(a) - layerOf(b));
-    spans = styles.flatMap((style) =>
-      union(all.filter((span) => span.style === style)).map((period) => ({ ...period, style })),
-    );
+    spans = [...Map.groupBy(fold.members.flatMap(spansOf), ({ style }) => style)]
+      .sort(([a], [b]) => layerOf(a) - layerOf(b))
+      .flatMap(([style, all]) => union(all).map((period) => ({ ...period, style })));
     foldSpans.set(fold, spans);
   }
   return spans;

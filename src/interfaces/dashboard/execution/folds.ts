@@ -44,10 +44,9 @@ const cache = new WeakMap<readonly Item[], readonly (Item | Fold)[]>();
 /** Tasks of one capability are similar, but a numbered series such as 'page 1' to 'page 300' stands apart. */
 function keysOf(siblings: readonly Item[]): readonly string[] {
   const series = siblings.map((item) => `${item.node.kind} ${item.node.capability} ${stemOf(item)}`);
-  const sizes = new Map<string, number>();
-  for (const key of series) sizes.set(key, (sizes.get(key) ?? 0) + 1);
+  const bySeries = Map.groupBy(series, (key) => key);
   return siblings.map(({ node: { kind, name, capability, task } }, i) =>
-    task === undefined && (sizes.get(series[i]!)! < MIN_MEMBERS || !NUMBERED.test(name))
+    task === undefined && (bySeries.get(series[i]!)!.length < MIN_MEMBERS || !NUMBERED.test(name))
       ? `${kind} ${capability}`
       : series[i]!,
   );

@@ -52,11 +52,8 @@ export function graphOf(siblings: readonly Item[], options: GraphOptions): Graph
 /** Groups the tasks of one capability whose longest chains of dependencies are equal. None can depend on another. */
 function byLevel(siblings: readonly Item[]): (readonly Item[])[] {
   const levels = levelsOf(siblings);
-  const groups = new Map<string, Item[]>();
-  for (const item of siblings.toSorted((a, b) => levels.get(a.node.id)! - levels.get(b.node.id)!)) {
-    const key = `${levels.get(item.node.id)} ${item.node.capability ?? item.node.id}`;
-    groups.get(key)?.push(item) ?? groups.set(key, [item]);
-  }
+  const sorted = siblings.toSorted((a, b) => levels.get(a.node.id)! - levels.get(b.node.id)!);
+  const groups = Map.groupBy(sorted, ({ node }) => `${levels.get(node.id)} ${node.capability ?? node.id}`);
   return [...groups.values()].flatMap((members) =>
     members.length < MIN_MEMBERS ? members.map((item) => [item]) : [members],
   );
@@ -71,9 +68,7 @@ function levelsOf(siblings: readonly Item[]): ReadonlyMap<string, number> {
     for (const id of after) dependents.get(id)!.push(node.id);
     open.set(node.id, after.length);
   }
-  const levels = new Map(
-    [...open].flatMap(([id, count]) => (count === 0 ? [[id, 0] as const] : [])) as [string, number][],
-  );
+  const levels = new Map([...open].filter(([, count]) => count === 0).map(([id]) => [id, 0]));
   // Breadth first, so the last dependency of a task to be visited has the highest level.
   for (const [id, level] of levels)
     for (const dependent of dependents.get(id)!)

@@ -67,7 +67,7 @@ export function DependencyGraph({ execution, tree, selected }: GraphProps) {
   return (
     <div class="explorer">
       <div class="explorer-tools">
-        <Path name={execution.name} scope={scope} isRun={tree.roots.length > 1} />
+        <Path execution={execution} tree={tree} scope={scope} />
         <span class="soft">
           {edges.length > 0 && (isInferred ? 'Arrows show the order of execution.' : 'Arrows show dependencies.')}
           {hidden > 0 && ` ${count(hidden, 'more step')} in the timeline.`}
@@ -149,15 +149,8 @@ function reveal(canvas: HTMLElement, box: HTMLElement | undefined): void {
 }
 
 /** The levels above the graph. Each links to the graph of its own children. */
-function Path({
-  name,
-  scope,
-  isRun,
-}: {
-  readonly name: string;
-  readonly scope: Item | undefined;
-  readonly isRun: boolean;
-}) {
+function Path({ execution: { name }, tree, scope }: LoadedExecution & { readonly scope: Item | undefined }) {
+  const isRun = tree.roots.length > 1;
   const path = scope === undefined ? [] : pathTo(scope);
   const names = [...(isRun || scope === undefined ? [name] : []), ...path.map(({ node }) => node.name)];
   const targets = isRun ? path : path.slice(1);

@@ -2,13 +2,11 @@
 import { useEffect, useMemo, useRef } from 'preact/hooks';
 import type { Execution } from '../../../modules/views/executions/contract.js';
 import { get } from '../api.js';
-import { type Loaded, useLoad } from '../load.js';
+import { BACKOFF_FACTOR, type Loaded, useLoad } from '../load.js';
 import { saved } from '../saved.js';
 import { type Tree, treeOf } from './tree.js';
 
 const POLL_MS = 1000;
-/** As in useLoad(), a tab uses at most a fifth of the server's time. */
-const BACKOFF_FACTOR = 4;
 
 export interface LoadedExecution {
   readonly execution: Execution;

@@ -1,4 +1,6 @@
 // The visible part of the time axis: zoom, pan and tick marks. Pure functions.
+
+import { DAY, HOUR, MINUTE, SECOND } from '../format.js';
 import { length, type Period, type Scale } from './scale.js';
 
 export interface Viewport {
@@ -57,10 +59,6 @@ export interface Tick {
   readonly label: string;
 }
 
-const SECOND = 1000;
-const MINUTE = 60 * SECOND;
-const HOUR = 60 * MINUTE;
-const DAY = 24 * HOUR;
 const STEPS = [
   ...[1, 2, 5, 10, 20, 50, 100, 200, 500],
   ...[SECOND, MINUTE].flatMap((unit) => [1, 2, 5, 10, 15, 30].map((each) => each * unit)),

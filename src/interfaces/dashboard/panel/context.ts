@@ -14,8 +14,7 @@ export interface Context {
 
 export function contextOf({ nodes }: Pick<Execution, 'nodes'>, node: ExecutionNode): Context {
   const byId = new Map(nodes.map((each) => [each.id, each]));
-  const children = new Map<string | undefined, ExecutionNode[]>();
-  for (const each of nodes) children.get(each.parent)?.push(each) ?? children.set(each.parent, [each]);
+  const children = Map.groupBy(nodes, ({ parent }) => parent);
   const ancestors: ExecutionNode[] = [];
   for (let above = byId.get(node.parent ?? ''); above !== undefined; above = byId.get(above.parent ?? ''))
     ancestors.unshift(above);

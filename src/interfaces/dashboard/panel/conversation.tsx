@@ -7,6 +7,7 @@ import type { ToolCall, Turn } from '../../../modules/views/details/contract.js'
 import { costText, count } from '../format.js';
 import { Tool } from '../message/tool.js';
 import { at } from '../router.js';
+import { Fact } from './facts.js';
 
 const REASONS: Readonly<Record<ChoiceReason, string>> = {
   preferred: 'It is the first choice.',
@@ -102,24 +103,12 @@ function Call({ task, call }: { readonly task: string; readonly call: ToolCall }
 export function ModelFacts({ turn: { provider, model, reason, tries, ending } }: { readonly turn: Turn }) {
   return (
     <>
-      <dt>Model</dt>
-      <dd>
+      <Fact name="Model">
         {model} <span class="soft">({provider})</span>
-      </dd>
-      <dt>Chosen</dt>
-      <dd>{REASONS[reason]}</dd>
-      {ending !== undefined && (
-        <>
-          <dt>Finish reason</dt>
-          <dd>{endingText(ending) ?? ending}</dd>
-        </>
-      )}
-      {tries !== undefined && (
-        <>
-          <dt>Tried</dt>
-          <dd>{tries.map(({ model, outcome }) => `${model}: ${outcome}`).join(', ')}</dd>
-        </>
-      )}
+      </Fact>
+      <Fact name="Chosen">{REASONS[reason]}</Fact>
+      <Fact name="Finish reason">{endingText(ending) ?? ending}</Fact>
+      <Fact name="Tried">{tries?.map(({ model, outcome }) => `${model}: ${outcome}`).join(', ')}</Fact>
     </>
   );
 }
