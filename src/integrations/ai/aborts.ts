@@ -92,14 +92,13 @@ export async function underSignal<T>(
   begin: (guard: Guard) => Promise<T>,
 ): Promise<T> {
   if (signal === undefined) return begin((act) => act());
-  const all: Loops = loops.get(steps) ?? { bySignal: new WeakMap(), unhandled: new Map() };
+  const all = loops.getOrInsertComputed(steps, () => ({ bySignal: new WeakMap(), unhandled: new Map() }));
   const known = all.bySignal.get(signal) ?? {
     signal,
     expiry: new Expiry(steps.context, signal, step),
     stoppedRuns: new WeakSet(),
   };
   const loop: Loop = Object.assign(known, { needsAnswer, hasEarlierText: prompt.at(-1)?.role === 'tool' });
-  loops.set(steps, all);
   all.bySignal.set(signal, loop);
   const guard: Guard = async (act) => {
     if (signal !== steps.context.signal && (await loop.expiry.hasExpired()))

@@ -33,8 +33,7 @@ const calibrations = new WeakMap<Emitter, Map<string, Calibration>>();
 
 /** Shared by the tasks of a tree in this process: their prompts are alike, and they compete for one budget. */
 export function calibrationOf({ emitter }: Services, root: string, model: NamedModel): Calibration {
-  const known = calibrations.get(emitter) ?? new Map<string, Calibration>();
-  calibrations.set(emitter, known);
+  const known = calibrations.getOrInsert(emitter, new Map());
   const key = JSON.stringify([root, identityOf(model)]);
   const found = known.get(key) ?? new Calibration();
   known.delete(key);

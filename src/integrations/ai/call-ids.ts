@@ -17,10 +17,10 @@ export class CallIds {
   claim({ content }: Answer): string[] {
     const ids = toolCallsIn(content).map(({ toolCallId }) => toolCallId);
     if (ids.length === 0) return [];
-    const used = this.#used ?? this.#recorded();
+    this.#used ??= this.#recorded();
+    const used = this.#used;
     const reused = ids.filter((id) => used.has(id));
     for (const id of ids) used.add(id);
-    this.#used = used;
     return reused;
   }
 

@@ -129,21 +129,13 @@ export function modelsOf(models: Models, options: CallOptions): readonly Model[]
 }
 
 export const candidatesOf = (models: Models, options: CallOptions, tenant: string | undefined): Candidate[] =>
-  entriesOf(models).map(
-    ({
-      model,
-      complexity = 'low',
-      limit = options.limit,
-      breaker = options.breaker,
-      timeoutMs = options.timeoutMs,
-    }) => ({
-      model,
-      complexity,
-      limit: limit ?? limitKeyOf(model, tenant),
-      breaker: breaker ?? breakerNameOf(model),
-      timeoutMs,
-    }),
-  );
+  entriesOf(models).map(({ model, complexity = 'low', ...own }) => ({
+    model,
+    complexity,
+    limit: own.limit ?? options.limit ?? limitKeyOf(model, tenant),
+    breaker: own.breaker ?? options.breaker ?? breakerNameOf(model),
+    timeoutMs: own.timeoutMs ?? options.timeoutMs,
+  }));
 
 /** Such as 'openai' for 'openai.responses'. */
 export const providerOf = ({ provider }: NamedModel): string => provider.split('.')[0]!;

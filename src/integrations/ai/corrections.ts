@@ -27,7 +27,7 @@ export class Corrections {
         if (!this.#ids.has(toolCallId) || (type !== 'tool-call' && type !== 'tool-result')) continue;
         if (type === 'tool-call') inputs.set(toolCallId, input);
         const key = keyOf(toolCallId, type === 'tool-call' ? [input] : [inputs.get(toolCallId), output]);
-        if (this.#recorded.has(key)) places.set(key, [...(places.get(key) ?? []), part]);
+        if (this.#recorded.has(key)) places.getOrInsert(key, []).push(part);
       }
     const corrected = new Map<Part, Part>();
     // From the end, since a prompt may omit old messages.
@@ -46,7 +46,7 @@ export class Corrections {
   #add(toolCallId: string, derived: readonly unknown[], recorded: unknown): void {
     const key = keyOf(toolCallId, derived);
     this.#ids.add(toolCallId);
-    this.#recorded.set(key, [...(this.#recorded.get(key) ?? []), recorded]);
+    this.#recorded.getOrInsert(key, []).push(recorded);
   }
 }
 

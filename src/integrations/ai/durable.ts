@@ -76,11 +76,9 @@ export function durable(target: Flow | Context): Durable {
     );
   // Only the steps of a flow follow its compensation and restores, so the context of a workflow stands for its flow.
   const owner = isFlow(target) ? target : (flowOf(target) ?? target);
-  const steps = byTarget.get(owner) ?? stepsOf(owner, inSameCall);
-  byTarget.set(owner, steps);
+  const steps = byTarget.getOrInsertComputed(owner, () => stepsOf(owner, inSameCall));
   const context = isFlow(target) ? target.context : target;
-  const session = byContext.get(context) ?? new Session(steps);
-  byContext.set(context, session);
+  const session = byContext.getOrInsertComputed(context, () => new Session(steps));
   steps.enforce(toolStepRules(steps, session));
   if (context.kind === 'task') taskOf(context).explainFailure(explain);
   return {

@@ -94,8 +94,7 @@ export function durableEmbeddingModel(steps: Steps, given: EmbeddingModel, optio
 /** Such as 'embedding 8312…/1'. The digest is decimal, so that cost reports group these steps as 'embedding'. */
 function stepOf(steps: Steps, request: string): string {
   const digest = digestOf([steps.scope(), request]);
-  const made = repeats.get(steps) ?? new Map();
-  repeats.set(steps, made);
+  const made = repeats.getOrInsert(steps, new Map());
   const [before, pass] = [made.get(digest), steps.pass()];
   const count = before !== undefined && before.pass === pass ? before.count + 1 : 1;
   made.set(digest, { count, pass });

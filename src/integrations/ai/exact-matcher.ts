@@ -11,6 +11,7 @@ import { clip } from '../../base/clip.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { digestOf } from '../../base/json/digest.js';
 import { show } from '../../base/names.js';
+import { sleep } from '../../base/time/clock.js';
 import type { StepEntry } from '../../core/adapter/history.js';
 import { type Steps, servicesOf } from '../../core/adapter/index.js';
 import { requestDifference } from './difference.js';
@@ -132,11 +133,8 @@ export class ExactMatcher {
   /** Level 0.2 allowed equal requests with tools. Only workflow code is certain to make them again in their order. */
   #hasUnmarkedTwin(conversation: string): boolean {
     if (!this.#steps.beganAtLevel02 || this.#records.isDeterministic) return false;
-    return this.#records.inScope().some((series) => {
-      if (!this.#twins.has(series))
-        this.#twins.set(series, twinsAmong(series.recorded.filter(({ name }) => !this.#hasFailed(name))));
-      return this.#twins.get(series)!.has(conversation);
-    });
+    const twinsIn = ({ recorded }: Series) => twinsAmong(recorded.filter(({ name }) => !this.#hasFailed(name)));
+    return this.#records.inScope().some((series) => this.#twins.getOrInsertComputed(series, twinsIn).has(conversation));
   }
 
   #hasFailed(conversation: string | undefined): boolean {
@@ -219,7 +217,7 @@ export class ExactMatcher {
     const poll = async (): Promise<void> => {
       for (let stalledMs = 0; unreached.length > 0 && stalledMs < CLAIM_MS; stalledMs += POLL_MS) {
         const reached = steps.reached();
-        await new Promise<void>((resolve) => servicesOf(client).clock.after(POLL_MS, resolve));
+        await sleep(servicesOf(client).clock, POLL_MS);
         signal.throwIfAborted();
         if (steps.reached() !== reached) stalledMs = 0;
         unreached = this.#unreached(call);

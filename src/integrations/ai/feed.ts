@@ -15,11 +15,11 @@ const NOT_CONTENT = /^(stream-start|response-metadata|finish|raw|ping|tool-input
 export type DeltaLengths = Readonly<Record<string, string>>;
 
 export class Feed {
+  readonly #given = Promise.withResolvers<ReadableStream<Part>>();
   /** Resolves when it has its first delta, or the recorded answer. */
-  readonly stream: Promise<ReadableStream<Part>>;
+  readonly stream = this.#given.promise;
   readonly #pipe: Pipe;
   readonly #joiner: DeltaJoiner | undefined;
-  #resolve: (stream: ReadableStream<Part>) => void = () => undefined;
   /** Set once the SDK has the stream. */
   #out: ReadableStreamDefaultController<Part> | undefined;
   #isCancelled = false;
@@ -40,9 +40,6 @@ export class Feed {
   constructor(pipe: Pipe, clock: Clock, joinsDeltas = false) {
     this.#pipe = pipe;
     if (joinsDeltas) this.#joiner = new DeltaJoiner(clock, (part) => this.#add(part));
-    this.stream = new Promise((resolve) => {
-      this.#resolve = resolve;
-    });
   }
 
   /** The call has this position. */
@@ -104,7 +101,7 @@ export class Feed {
   /** Continues with a stream that reports the failure of the call. */
   async fail(failure: ReadableStream<Part>): Promise<void> {
     this.#joiner?.flush();
-    if (this.#out === undefined) return this.#resolve(failure);
+    if (this.#out === undefined) return this.#given.resolve(failure);
     try {
       for await (const part of failure) this.#pass([part]);
     } catch (error) {
@@ -114,7 +111,7 @@ export class Feed {
 
   #pass(parts: readonly Part[]): void {
     if (this.#out === undefined)
-      this.#resolve(
+      this.#given.resolve(
         new ReadableStream({
           start: (controller) => {
             this.#out = controller;

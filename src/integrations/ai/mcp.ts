@@ -50,8 +50,7 @@ export async function mcpTools(
       "it takes a name of up to 64 letters, digits, '.', '_' or '-', and a function that calls createMCPClient()",
     );
   const { context } = steps;
-  const connection = servers.get(server) ?? new McpConnection(context, server, connect);
-  servers.set(server, connection);
+  const connection = servers.getOrInsertComputed(server, () => new McpConnection(context, server, connect));
   const offered = async (): Promise<Readonly<Record<string, Tool>>> => {
     if (options.trusted !== true) await context.markUntrusted(`mcp:${server}`);
     return connection.tools();

@@ -116,15 +116,8 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
       });
       return streamed;
     };
-    const result = await callModel({
-      context,
-      models,
-      options,
-      request: { ...request, abortSignal },
-      receipts,
-      label,
-      send,
-    });
+    const abortable = { ...request, abortSignal };
+    const result = await callModel({ context, models, options, request: abortable, receipts, label, send });
     if (result.answer === streamed) return result;
     if (output instanceof Feed) output.restart();
     else await output?.replaceWith(partsOf(result.answer));

@@ -79,17 +79,13 @@ export function pastOf(progress: Progress): Past {
   const lastApproval = entries.findLastIndex(
     ({ entry }) => (entry.kind === 'wait' ? entry.for : entry.kind) === 'approval',
   );
-  const past = new Map<string, PastConversation[]>();
   for (const conversation of byName.values()) {
     const end = ends.get(conversation)!;
     conversation.precedesApproval = end < lastApproval;
     conversation.isLast = end === entries.length - 1;
-    const prefix = conversation.name.replace(/\d+$/, '');
-    if (!past.has(prefix)) past.set(prefix, []);
-    past.get(prefix)!.push(conversation);
   }
-  for (const series of past.values()) series.sort((a, b) => a.number - b.number);
-  return past;
+  const inOrder = [...byName.values()].sort((a, b) => a.number - b.number);
+  return Map.groupBy(inOrder, ({ name }) => name.replace(/\d+$/, ''));
 }
 
 export const messagesIn = (entry: StepEntry | undefined): readonly ShownMessage[] =>

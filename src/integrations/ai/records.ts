@@ -78,8 +78,7 @@ export class Records {
     const pass = this.#steps.pass();
     if (pass === undefined) return;
     // The prompt of a loop may hold earlier answers, so a retry of the step must receive these again.
-    const loops = this.#inPass.get(pass) ?? [];
-    this.#inPass.set(pass, loops);
+    const loops = this.#inPass.getOrInsert(pass, []);
     loops.push({ turn, callsTools, pass });
     for (const loop of callsTools ? loops.splice(0) : []) {
       const { conversation } = loop.turn;
@@ -119,13 +118,8 @@ export class Records {
       return digests ? `'${recordKey(name, digests)}' for '${modelStep(name)}'` : [];
     });
     const details = { step, ...(difference !== undefined && { difference }) };
-    return PromptChanged(
-      step,
-      this.#steps.progress().compensation.mayBeOutdated.has(step),
-      difference,
-      keys.join(', '),
-      { details },
-    );
+    const followsUndone = this.#steps.progress().compensation.mayBeOutdated.has(step);
+    return PromptChanged(step, followsUndone, difference, keys.join(', '), { details });
   }
 
   #doubt(step: string): Error {
@@ -138,14 +132,13 @@ export class Records {
 
   #namesInScope(): Set<string | undefined> {
     const scope = this.#steps.scope();
-    let names = this.#names.get(scope);
-    if (names !== undefined) return names;
-    names = new Set();
-    for (const [prefix, recorded] of this.#past!) {
-      const name = recorded.find(({ digests }) => digests)?.digests?.name;
-      if (prefix === prefixOf(name, scope)) names.add(name);
-    }
-    this.#names.set(scope, names);
-    return names;
+    return this.#names.getOrInsertComputed(scope, () => {
+      const names = new Set<string | undefined>();
+      for (const [prefix, recorded] of this.#past!) {
+        const name = recorded.find(({ digests }) => digests)?.digests?.name;
+        if (prefix === prefixOf(name, scope)) names.add(name);
+      }
+      return names;
+    });
   }
 }

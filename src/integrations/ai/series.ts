@@ -41,8 +41,8 @@ export class Series {
       else {
         this.unclaimed.set(number, past);
         const id = digests && conversationId(digests);
-        if (id !== undefined) this.#byId.set(id, [...(this.#byId.get(id) ?? []), past]);
-        this.#byMessages.set(digests?.messages, (this.#byMessages.get(digests?.messages) ?? new Set()).add(past));
+        if (id !== undefined) this.#byId.getOrInsert(id, []).push(past);
+        this.#byMessages.getOrInsert(digests?.messages, new Set()).add(past);
       }
     }
     this.recorded = [...this.unclaimed.values()];
@@ -57,9 +57,9 @@ export class Series {
 
   /** How many calls have sent this before: in one execution of a step, or by default in the attempt. */
   count(digest: string, pass: object = this): number {
-    const sent = this.#sent.get(pass) ?? new Map<string, number>();
+    const sent = this.#sent.getOrInsert(pass, new Map());
     const before = sent.get(digest) ?? 0;
-    this.#sent.set(pass, sent.set(digest, before + 1));
+    sent.set(digest, before + 1);
     return before;
   }
 

@@ -27,7 +27,6 @@ const caches = new WeakMap<Instance, Cache<OpenSteps>>();
 
 export class OpenSteps {
   readonly #steps = new Map<string, Listed>();
-  /** The turn that has last changed the list. */
   #turn = 0;
   #revision = 0;
   #bytes = 0;
@@ -39,11 +38,16 @@ export class OpenSteps {
     const cache = caches.getOrInsertComputed(instance, () => new Cache(instance.ports.clock, LIMITS));
     const key = `${attempt.token} ${attempt.task}`;
     const open = since === 0 ? new OpenSteps() : cache.get(key);
-    if (open === undefined || open.#turn < since || open.#turn > turn) return undefined;
+    if (open === undefined || open.turn < since || open.turn > turn) return undefined;
     cache.take(key);
     open.#apply(request);
     if (request.since !== undefined && end === undefined) cache.set(key, open, open.#bytes);
     return open;
+  }
+
+  /** The turn that has last changed the list. */
+  get turn(): number {
+    return this.#turn;
   }
 
   /** How many requests have changed the list. */
