@@ -128,8 +128,7 @@ const externalSite = (store: SiteStore, name: string, releases: readonly Externa
 
 /** Serves the site's last release, and stores the site. */
 async function serve(store: SiteStore, site: ServedSite): Promise<SiteHost> {
-  const host = hosts.get(store.pathOf(site.name)) ?? new SiteHost(site.url);
-  hosts.set(store.pathOf(site.name), host);
+  const host = hosts.getOrInsertComputed(store.pathOf(site.name), () => new SiteHost(site.url));
   await host.serve(site.releases.at(-1)!.directory);
   await store.save({ ...site, url: host.url });
   return host;

@@ -68,10 +68,7 @@ export class Shown {
     this.#startLength = steps.progress().length;
     this.#stored = this.#output.memos(this.#prefix) as Map<string, Memo>;
     for (const [scope, memo] of this.#stored)
-      for (const [key, digest] of memo.units) {
-        if (!this.#earlier.has(key)) this.#earlier.set(key, []);
-        this.#earlier.get(key)!.push({ key, digest, scope, memo });
-      }
+      for (const [key, digest] of memo.units) this.#earlier.getOrInsert(key, []).push({ key, digest, scope, memo });
     this.discardOutdated();
   }
 
@@ -125,13 +122,12 @@ export class Shown {
   add(unit: Unit, writers: readonly string[], isBlock = false): Segment {
     // A block that one step is writing must not keep the data of another from being stored.
     const lane = isBlock && writers.length > 0 ? unit : writers.join('\n');
-    const segment = this.#open.get(lane) ?? {
+    const segment = this.#open.getOrInsertComputed(lane, () => ({
       run: { scope: `${this.#prefix}${this.#steps.context.token}.${++this.#count}` },
       writers,
       units: [],
       open: 0,
-    };
-    this.#open.set(lane, segment);
+    }));
     segment.units.push(unit);
     if (isBlock) segment.open += 1;
     return segment;

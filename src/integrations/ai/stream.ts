@@ -32,10 +32,8 @@ export async function stream(steps: Steps, pipes: Pipes, make: () => unknown): P
   if (typeof make !== 'function')
     throw InvalidInput('The argument of ai.stream()', 'it is not a function. Write ai.stream(() => streamText(...))');
   const { signal } = steps.context;
-  let off = (): void => undefined;
-  const aborted = new Promise<never>((_, reject) => {
-    off = onAbort(signal, reject);
-  });
+  const { promise: aborted, reject } = Promise.withResolvers<never>();
+  const off = onAbort(signal, reject);
   try {
     return await Promise.race([aborted, pipes.with((pipe) => run(steps, pipe, make))]);
   } catch (error) {

@@ -1,6 +1,7 @@
 // Converts the questions of interrupt() to approvals, and decisions to the values that interrupt() returns.
 import type { Interrupt } from '@langchain/langgraph';
 import { z } from 'zod';
+import { clip } from '../../base/clip.js';
 import { compileSchema } from '../../base/json/schema.js';
 import type { Decision } from '../../core/adapter/index.js';
 import { withEntries } from './values.js';
@@ -12,9 +13,7 @@ export function keyOf(question: Interrupt): string {
   const line = textOf(question)
     .replace(/[\s\p{Cc}]+/gu, ' ')
     .trim();
-  // Do not split a surrogate pair.
-  const short = line.length > MAX_TEXT ? `${line.slice(0, MAX_TEXT - 1).replace(/[\ud800-\udbff]$/, '')}…` : line;
-  return `${short} (${question.id!.slice(0, 8)})`.trim();
+  return `${clip(line, MAX_TEXT)} (${question.id!.slice(0, 8)})`.trim();
 }
 
 export const textOf = ({ value }: Interrupt): string =>

@@ -188,11 +188,8 @@ export class GraphOutput extends BaseCallbackHandler {
   }
 
   #begin(run: StepRun): Emitting {
-    let end!: { readonly resolve: () => void; readonly reject: () => void };
-    const stored = outputOf(this.#context).asRun(
-      run,
-      () => new Promise<void>((resolve, reject) => (end = { resolve, reject })),
-    );
+    const end = Promise.withResolvers<void>();
+    const stored = outputOf(this.#context).asRun(run, () => end.promise);
     // After discard(), LangGraph reports the failure.
     stored.catch(() => undefined);
     return {

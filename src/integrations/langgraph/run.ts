@@ -6,7 +6,7 @@
 
 import { Command, INTERRUPT, type Interrupt, isGraphDrained, isInvalidResume, RunControl } from '@langchain/langgraph';
 import { type CheckpointTuple, RESUME } from '@langchain/langgraph-checkpoint';
-import { markHandled } from '../../base/async/mark-handled.js';
+import { deferred } from '../../base/async/deferred.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { inBackground } from '../../base/async/service.js';
 import { errorMessage } from '../../base/errors/record.js';
@@ -40,7 +40,7 @@ export class GraphRun {
   readonly #output: GraphOutput;
   readonly #watcher: Omit<QuestionWatcher, 'onInterrupt'>;
   /** Rejects when concurrent code has asked questions. */
-  readonly #refused: Promise<never>;
+  readonly #refused = deferred<never>();
   #isRefused = false;
   /** That of the current invocation. */
   #refusals: Refusals | undefined;
@@ -75,8 +75,6 @@ export class GraphRun {
       beforeEffect: (effect) => this.#refusals?.beforeEffect(callingNode(), effect),
     });
     setHost(this.#control, { context, asks });
-    let refuse!: (error: Error) => void;
-    this.#refused = markHandled(new Promise((_, reject) => (refuse = reject)));
     this.#watcher = {
       onConcurrent: () => {
         if (context.signal.aborted && !this.#isRefused)
@@ -86,7 +84,7 @@ export class GraphRun {
             this.#markDelivered([[LATE_BRANCH, [true]]]),
           );
         this.#isRefused = true;
-        refuse(concurrentQuestions());
+        this.#refused.reject(concurrentQuestions());
       },
     };
   }
@@ -142,7 +140,7 @@ export class GraphRun {
     const unasked = await this.#questions.unasked(questions);
     const given = (await this.#questions.ask(questions)).filter(({ question }) => !unasked.has(question.id));
     if (given.length > 0) return this.#resume(given);
-    await Promise.race([this.#questions.answered(), this.#refused]);
+    await Promise.race([this.#questions.answered(), this.#refused.promise]);
     await this.#questions.ask(questions);
     this.#saver.discardAnswers();
     return this.#askAgain();

@@ -12,9 +12,9 @@ const EVERY_MS = 1000;
 
 interface Shared {
   readonly reader: FleetReader;
-  last: Promise<Overview> | undefined;
+  last?: Promise<Overview> | undefined;
   /** When the overview may be computed again; undefined while it is being computed. */
-  nextMs: number | undefined;
+  nextMs?: number | undefined;
 }
 
 /** By task store: each process has one. */
@@ -22,8 +22,7 @@ const shared = new WeakMap<object, Shared>();
 
 /** Computes the overview at most once a second. Callers within that second share the result. */
 export function sharedOverview(stores: StoreReader): Promise<Overview> {
-  const known = shared.get(stores.tasks) ?? { reader: new FleetReader(), last: undefined, nextMs: undefined };
-  shared.set(stores.tasks, known);
+  const known = shared.getOrInsertComputed(stores.tasks, () => ({ reader: new FleetReader() }));
   const startedMs = systemClock.monotonic();
   if (known.last !== undefined && (known.nextMs === undefined || startedMs < known.nextMs)) return known.last;
   const computed = known.reader.read(stores).then(overviewOf);

@@ -59,10 +59,10 @@ export function endingOf({ state, error }: Turn): ChatEnding | undefined {
 export async function waitForChange(visit: Visit, revision: number, signal: AbortSignal): Promise<boolean> {
   const { deps, conversation } = visit;
   const { conversations, clock, emitter } = deps;
-  if (!wakeups.has(emitter)) wakeups.set(emitter, new Wakeups(conversations, clock, emitter));
+  const changes = wakeups.getOrInsertComputed(emitter, () => new Wakeups(conversations, clock, emitter));
   const { promise: woken, resolve: wake } = deferred();
   const offs = [
-    await wakeups.get(emitter)!.listen(conversation.id, (isPoll) => isPoll || wake()),
+    await changes.listen(conversation.id, (isPoll) => isPoll || wake()),
     clock.after(WAIT_MS, wake, 'poll'),
     onAbort(signal, wake),
     onAbort(deps.ending, wake),

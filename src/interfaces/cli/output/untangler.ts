@@ -40,8 +40,7 @@ export class Untangler {
 
   add(chunk: ChunkEntry): void {
     for (const ended of this.#passages.next(chunk)) this.#open.delete(ended);
-    const passage = this.#open.get(chunk.segment) ?? { held: [], first: 0, last: 0, lastAt: 0 };
-    this.#open.set(chunk.segment, passage);
+    const passage = this.#open.getOrInsert(chunk.segment, { held: [], first: 0, last: 0, lastAt: 0 });
     passage.last = ++this.#count;
     passage.lastAt = Date.parse(chunk.at);
     if (passage.held.push(chunk) === 1) passage.first = passage.last;

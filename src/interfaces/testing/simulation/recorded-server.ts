@@ -83,8 +83,8 @@ export class RecordedServer extends EmbeddedServer {
 
   override evaluate({ path, source }: Pick<Script, 'path' | 'source'>, args: string[]): Reply {
     try {
-      if (!this.#editedSources.has(source)) this.#editedSources.set(source, this.#edit?.(source, path) ?? source);
-      const reply = super.evaluate({ path, source: this.#editedSources.get(source)! }, args);
+      const edited = this.#editedSources.getOrInsertComputed(source, () => this.#edit?.(source, path) ?? source);
+      const reply = super.evaluate({ path, source: edited }, args);
       for (const entry of entriesOf(this.#data, path, args, reply)) this.#record(entry);
       return reply;
     } catch (error) {

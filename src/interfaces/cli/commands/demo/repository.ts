@@ -13,8 +13,8 @@ import {
 import { samples } from '../../samples/load.js';
 
 export interface RepositoryOptions {
-  /** The path of the user's repository. undefined: create one. */
-  readonly repo: string | undefined;
+  /** The path of the user's repository. */
+  readonly repo: string;
   readonly base: string | undefined;
   readonly head: string | undefined;
 }
@@ -43,10 +43,7 @@ export async function createDemoRepository(directory: string, signal: AbortSigna
  * Opens the user's repository. `base` defaults to the merge base with main or, on main, to the previous commit.
  * Throws NOT_A_REPOSITORY, UNKNOWN_COMMIT or UNSAFE_REF.
  */
-export async function openUserRepository(
-  options: RepositoryOptions & { readonly repo: string },
-  signal: AbortSignal,
-): Promise<ChosenRepository> {
+export async function openUserRepository(options: RepositoryOptions, signal: AbortSignal): Promise<ChosenRepository> {
   const source = await openRepository(resolve(options.repo), signal);
   const head = await resolveCommit(source, options.head ?? 'HEAD', signal);
   const base =

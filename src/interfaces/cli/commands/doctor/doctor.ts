@@ -320,11 +320,7 @@ async function inspectFleet(config: Config, { stores }: OpenStores, bus: Bus | u
   const { nowMs, agents, paused, managers, breakers } = work;
   const stuck = stuckNeeds(work);
   const counts = new Map<string, { online: number; ready: number }>();
-  const countOf = (name: string) => {
-    const known = counts.get(name) ?? { online: 0, ready: 0 };
-    counts.set(name, known);
-    return known;
-  };
+  const countOf = (name: string) => counts.getOrInsert(name, { online: 0, ready: 0 });
   for (const agent of agents)
     for (const { name } of agent.capabilities) countOf(name).online += agent.status === 'offline' ? 0 : 1;
   for (const [name, tasks] of countBy(work.waits, readyTasks)) countOf(name).ready = tasks;
