@@ -1,5 +1,7 @@
 // Stops a graph whose latest checkpoint or write PostgreSQL has lost, since its nodes would run again. The thread of a
 // task continues with a later attempt, and any other thread with the next call.
+
+import { overlay } from '../../../base/overlay.js';
 import type { CommitMarks, Marked } from '../../../core/ports/recovery/store.js';
 import type { PostgresGraphStore } from './postgres-store.js';
 import type { CheckpointName, GraphStore, Token } from './store.js';
@@ -26,7 +28,7 @@ export function withCommitMarks(store: PostgresGraphStore, marks: CommitMarks): 
       await marks.set(subjectOf(thread), JSON.stringify({ namespace, id, ...record }), store.retentionMs);
     return isWritten;
   };
-  return {
+  return overlay<GraphStore>(store, {
     async open(thread, ...args) {
       await marks.verify(marked(thread), true);
       return store.open(thread, ...args);
@@ -39,12 +41,5 @@ export function withCommitMarks(store: PostgresGraphStore, marks: CommitMarks): 
       await marks.forget(subjectOf(thread));
       await store.delete(thread);
     },
-    find: (...args) => store.find(...args),
-    list: (...args) => store.list(...args),
-    threads: (...args) => store.threads(...args),
-    startingWith: (prefix) => store.startingWith(prefix),
-    sweep: (limit) => store.sweep(limit),
-    review: (onlyLists) => store.review(onlyLists),
-    keep: (...args) => store.keep(...args),
-  };
+  });
 }
