@@ -1,3 +1,4 @@
+// Checks a new site before it is published: requests its files over HTTP, and compares them with those on disk.
 import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { get } from 'node:http';
