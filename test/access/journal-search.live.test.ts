@@ -1,6 +1,6 @@
 // Journal search returns exactly what filtering the whole journal returns, on Redis and in memory.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Redis } from 'ioredis';
 import { openRedis } from '../../src/base/redis/client.js';
 import { ManualClock } from '../../src/base/time/manual-clock.js';

@@ -1,5 +1,5 @@
 // A roster is rejected if its names would let one participant read another's messages.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { dump } from 'js-yaml';
 import { keptBroadcastsQueue } from '../../src/base/bus/names.js';
 import { ladderEntrance } from '../../src/base/bus/topology.js';

@@ -1,5 +1,5 @@
 // The cache that is bounded by bytes and age.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Cache, stringBytes } from '../../src/base/cache.js';
 
 function aCache(maxBytes: number) {

@@ -1,7 +1,7 @@
 // An InFlightMap behaves like a Map, but garbage collection frees its deleted values soon.
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { InFlightMap } from '../../src/base/async/in-flight-map.js';
 
 const key = fc.integer({ min: 0, max: 5 });

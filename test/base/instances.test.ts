@@ -1,5 +1,5 @@
 // When an agent counts as online, for any lease duration.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isAlive } from '../../src/base/instances.js';
 
 const instance = fc.constantFrom('ann-a1b2c3', 'bus:ann', 'http:ann-a1b2c3');

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { enforceable } from '../../src/base/json/enforceable-schema.js';
 import { compileSchema, isUnchecked } from '../../src/base/json/schema.js';
 

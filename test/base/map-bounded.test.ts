@@ -1,5 +1,5 @@
 // mapBounded() keeps the order, and its bounds.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { mapBounded } from '../../src/base/async/map-bounded.js';
 
 it('holds no more than its bounds allow, except one large item', () =>

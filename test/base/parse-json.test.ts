@@ -1,5 +1,5 @@
 // Input that JSON.parse would silently alter is rejected with its position. All other JSON is parsed unchanged.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { readText } from '../../src/base/files/read-text.js';
 import { changesNumber, indentedJson, readJson } from '../../src/base/json/parse.js';
 import { charsetOf } from '../../src/base/net/media-type.js';

@@ -1,7 +1,7 @@
 // A published schema accepts whatever its zod schema accepts or returns, in Muster's validator and in a client's.
 import { Ajv2020 } from 'ajv/dist/2020.js';
 import addFormats from 'ajv-formats';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { z } from 'zod';
 import { enforceable } from '../../src/base/json/enforceable-schema.js';
 import { publishedSchema } from '../../src/base/json/published-schema.js';

@@ -1,5 +1,5 @@
 // Only what the clock showed counts as a reading of the clock.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { changedReadings } from '../../src/base/time/readings.js';
 
 const FORMATS: ((date: Date) => unknown)[] = [

@@ -1,5 +1,5 @@
 // backoffMs: the example table in its comment, and the invariants of full jitter.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { backoffMs, DEFAULT_RETRY, maxBackoffMs } from '../../src/base/async/retry.js';
 
 const policies = fc.record(

@@ -1,6 +1,6 @@
 // The shorthand for parameter schemas has the expected meaning, and a JSON Schema passes through unchanged.
 import { Ajv2020 } from 'ajv/dist/2020.js';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parametersSchema, SHORT_TYPES } from '../../src/core/registry/short-schema.js';
 
 const values: Record<string, fc.Arbitrary<unknown>> = {

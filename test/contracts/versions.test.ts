@@ -3,7 +3,7 @@
 // (test/upgrade/record.cjs).
 import Ajv2020 from 'ajv/dist/2020';
 import addFormats from 'ajv-formats';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { z } from 'zod';
 import { report } from '../../src/core/tasks/bus-only/contract.js';
 import { unaskedStart } from '../../src/core/tasks/bus-only/release-0.6/unasked-start.js';

@@ -1,5 +1,5 @@
 // User input for names, times and priorities is parsed as intended, or rejected with a suggestion.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { priorityInput } from '../../src/base/priority.js';
 import { timestamp } from '../../src/base/time/timestamp.js';
 import { closest, unknownName } from '../../src/base/validation/closest.js';

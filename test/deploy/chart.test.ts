@@ -1,7 +1,7 @@
 // Invariants of the Helm chart, for generated values. chart.check.ts installs it.
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parse } from 'yaml';
 import { taskQueue } from '../../src/base/bus/topology.js';
 import { AGENT_PATTERN } from '../../src/base/names.js';

@@ -1,6 +1,6 @@
 // Renders the Helm chart, and generates values for it.
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseAllDocuments } from 'yaml';
 import type { Resource } from './kubernetes.js';
 import { DEPLOY, inFolder, run } from './tools.js';

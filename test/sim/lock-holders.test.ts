@@ -1,5 +1,5 @@
 // The holders and waiters of a lock under random combinations of capacity, judged by when their code runs.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { agent, type Context, capability, workflow } from 'muster';
 import { ManualWorld } from 'muster/testing';
 import { sleep } from '../../src/base/time/clock.js';

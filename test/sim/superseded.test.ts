@@ -1,5 +1,5 @@
 // Invariant: after an outage, replaying all dead letters pays each order exactly once, and only what was approved.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { storeReader } from '../../src/app/stores.js';
 import { sleep } from '../../src/base/time/clock.js';
 import { positionIn } from '../../src/core/queue/dead-letters/position.js';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /**
  * Arbitrary characters, like fc.string({ unit: 'binary' }), which takes a second of CPU time and 100 MB to initialize.

@@ -1,5 +1,5 @@
 // Generated cases for it.each(), which needs its rows before fast-check can produce them.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /** One function for each of `count` values, which resolves to that value. */
 export const draws = <Value>(arbitrary: fc.Arbitrary<Value>, count: number): (() => Promise<Value>)[] =>

@@ -1,5 +1,5 @@
 // Validation of a model's plan against the registered schemas.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { z } from 'zod';
 import { checkResponse } from '../../../src/app/planner/check.js';
 import { ignoringTemplates } from '../../../src/app/planner/schemas.js';

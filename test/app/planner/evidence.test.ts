@@ -1,5 +1,5 @@
 // Missing or outdated results open no gate, and a new plan repeats no effect unannounced. On a manual clock.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { capability, type PlannerOptions, type PlanResult, planner } from 'muster';
 import { z } from 'zod';
 import { final, offer, result, start, stopAgents, useManualWorld, world } from '../../core/worker/manual-workflows.js';

@@ -1,5 +1,5 @@
 // The handler logger accepts its arguments in either order, and never throws.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { createHandlerLog, type Log } from '../../../src/base/telemetry/handler-log.js';
 
 /** The lines that `use` writes. They also go to stderr. */

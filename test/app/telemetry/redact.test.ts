@@ -1,5 +1,5 @@
 // Secrets are hidden in every output, in any spelling of their name and any format.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { redactorFor } from '../../../src/base/telemetry/own-secrets.js';
 import { redact, redactPayload, redactText } from '../../../src/base/telemetry/redact.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';

@@ -1,5 +1,5 @@
 // How the delay ladder rounds a delay, checked against brute force, and that its paths add up.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   LADDER_LEVELS,
   LADDER_TOP_MS,

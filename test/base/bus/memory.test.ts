@@ -1,5 +1,5 @@
 // Runs the Bus contract tests in memory, on the system clock and on a manual clock.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MemoryBroker } from '../../../src/base/bus/memory/broker.js';
 import { matches } from '../../../src/base/bus/memory/exchange.js';
 import type { Delivery } from '../../../src/base/bus/port.js';

@@ -1,5 +1,5 @@
 // The journal and the charges through outages, repeated drains, trimming and the loss of Redis.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { redisStores } from '../../../src/app/stores.js';
 import { Postgres } from '../../../src/base/postgres/client.js';
 import type { PendingDecision } from '../../../src/core/journal/decisions.js';

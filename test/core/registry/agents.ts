@@ -1,5 +1,5 @@
 // Agents for the tests of search and balancing.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { AgentRecord } from '../../../src/core/registry/contract.js';
 
 export function anAgent(over: Partial<AgentRecord> = {}): AgentRecord {

@@ -1,6 +1,6 @@
 // The agent store returns the same results on Redis and on the embedded server for any sequence of operations.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { keysFor } from '../../../src/app/catalog.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
 import type { AgentRecord } from '../../../src/core/registry/contract.js';

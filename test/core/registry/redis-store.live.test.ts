@@ -1,6 +1,6 @@
 // Runs the AgentStore contract tests on Redis, plus Redis-specific tests.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RedisAgentStore } from '../../../src/core/registry/redis-store.js';
 import type { TaskStore } from '../../../src/core/stores.js';
 import { redisTaskStore } from '../../../src/core/tasks/redis-store.js';

@@ -1,5 +1,5 @@
 // Search returns exactly the matching agents, and explains their order.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { AgentQuery, AgentRecord } from '../../../src/core/registry/contract.js';
 import { agentMatch } from '../../../src/core/registry/contract.js';
 import { matchAgents, scoreOf, WEIGHTS } from '../../../src/core/registry/search.js';

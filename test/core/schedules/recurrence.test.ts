@@ -1,5 +1,5 @@
 // When schedules fire: intervals, cron with time zones, daylight saving transitions, and their invariants.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   momentAfter,
   momentsAfter,

@@ -1,5 +1,5 @@
 // What a due schedule does: the catch-up policies and their invariants.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ScheduleSpec } from '../../../src/core/schedules/contract.js';
 import { decideSchedule, GRACE_MS, scheduledTaskId } from '../../../src/core/schedules/rules.js';
 

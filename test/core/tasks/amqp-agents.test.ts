@@ -1,5 +1,5 @@
 // Bus-only agents under generated work, judged by the handler calls that they make.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { startManager } from '../../../src/app/manager/manager.js';
 import { sleep } from '../../../src/base/time/clock.js';
 import { agentCard } from '../../../src/core/registry/contract.js';

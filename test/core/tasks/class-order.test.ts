@@ -1,5 +1,5 @@
 // nextClass: strict priority, bounded starvation for any arrivals, and agreement with a reference model.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { PriorityClass } from '../../../src/base/priority.js';
 import {
   type ClassOrder,

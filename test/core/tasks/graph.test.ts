@@ -1,5 +1,5 @@
 // validateRun: rejections and their messages, hostile keys, and sizes that would overflow a recursive traversal.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { MusterError } from '../../../src/base/errors/muster-error.js';
 import { type RunShape, validateAddition, validateRun } from '../../../src/core/queue/submit/rules/graph.js';
 

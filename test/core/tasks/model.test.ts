@@ -1,6 +1,6 @@
 // Invariants of the task store for any sequence of commands, after each command and at the end.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { verdictOf } from '../../../src/core/queue/attempt/rules/verdict.js';
 import type { NewTask } from '../../../src/core/queue/submit/store.js';
 import { isFinalState, type StoredState, TRANSITIONS } from '../../../src/core/queue/task/rules/states.js';

@@ -1,6 +1,6 @@
 // Property of redrive: a run whose failures are all redriven ends as if nothing had failed.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Verdict } from '../../../src/core/queue/attempt/store.js';
 import type { NewTask } from '../../../src/core/queue/submit/store.js';
 import type { FailureRule } from '../../../src/core/tasks/contract.js';

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { similarNames } from '../../../src/base/validation/closest.js';
 import { unofferedOf } from '../../../src/core/queue/deliver/rules/unoffered.js';
 import { OfferWatch } from '../../../src/core/queue/deliver/unoffered-warnings.js';

@@ -1,6 +1,6 @@
 // On random graphs, a guarded handler sees outside data only after an approval, and no other task is held. The handlers
 // pass a flag wherever such data would flow, which is the model that the marks are compared with.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { agent } from '../../../src/app/agent/define.js';
 import { connect } from '../../../src/app/client/connect.js';
 import type { Context } from '../../../src/core/worker/attempt/context.js';

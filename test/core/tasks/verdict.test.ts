@@ -1,5 +1,5 @@
 // verdictOf: every way an attempt ends, first, middle and last attempt.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RetryPolicy } from '../../../src/base/async/retry.js';
 import { type AttemptEnd, type SettleContext, verdictOf } from '../../../src/core/queue/attempt/rules/verdict.js';
 

@@ -3,7 +3,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { agent, capability, type Flow, type SubmitOptions, workflow } from 'muster';
 import { TASK } from '../../../src/core/policies/keys.js';
 import { draws } from '../../support/draws.js';

@@ -1,5 +1,5 @@
 // The results and errors of steps: what comes out of the history equals what went in.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeValue, ErrorClasses, encodeError, encodeValue } from '../../../src/core/workflows/engine/values.js';
 
 const stored = <T>(value: T): T => JSON.parse(JSON.stringify(value));

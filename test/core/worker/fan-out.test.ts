@@ -1,6 +1,6 @@
 // A workflow with many open waits receives their ends in the order in which they happened, whatever the store loses.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { agent, capability, type Flow, workflow } from 'muster';
 import { TASK } from '../../../src/core/policies/keys.js';
 import type { LockOptions } from '../../../src/core/policies/locks/client.js';

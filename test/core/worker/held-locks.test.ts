@@ -1,6 +1,6 @@
 // A workflow with many locks starts no step under one that it has lost, and reads them no more often than one with few.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Flow, workflow } from 'muster';
 import type { LockOptions } from '../../../src/core/policies/locks/client.js';
 import type { HeldLock } from '../../../src/core/policies/locks/keeper.js';

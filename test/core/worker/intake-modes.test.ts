@@ -1,5 +1,5 @@
 // An agent that switches between pull and push: what it holds, and the order of its tasks.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { DEFAULT_WEIGHTS, starvationBound } from '../../../src/core/tasks/rules/class-order.js';
 import { caseCount } from '../../support/seeds.js';
 import { Fleet, times } from './intake-fleet.js';

@@ -1,5 +1,5 @@
 // The probe of an open capability breaker: whatever waits in the queues, a recovered capability resumes soon.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { openBreaker } from '../../../src/core/policies/breakers/manage.js';
 import { PROBE_LEASE_MS } from '../../../src/core/policies/breakers/prober.js';
 import { caseCount } from '../../support/seeds.js';

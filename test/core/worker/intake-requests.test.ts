@@ -1,5 +1,5 @@
 // How an agent fills its slots: the requests and round trips that it needs, and fetches for many slots.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { caseCount } from '../../support/seeds.js';
 import { Fleet, LATENCY_MS, times } from './intake-fleet.js';
 

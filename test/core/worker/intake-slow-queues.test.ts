@@ -1,5 +1,5 @@
 // Queues that take longer to respond than a fetch waits for them.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { caseCount } from '../../support/seeds.js';
 import { Fleet, times } from './intake-fleet.js';
 

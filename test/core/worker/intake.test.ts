@@ -1,5 +1,5 @@
 // The promises of task intake: order, reserved slots, no hoarding, pauses, drains and breakers.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RunningAgent } from '../../../src/app/agent/agent.js';
 import { NEW_CLASS_ORDER, nextClass } from '../../../src/core/tasks/rules/class-order.js';
 import type { AgentOptions } from '../../../src/core/worker/agent-options.js';

@@ -1,5 +1,5 @@
 // An agent takes addressed, queued and started tasks in one order. Judged by the order in which handlers start.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Client } from '../../../src/app/client/client.js';
 import { connect } from '../../../src/app/client/connect.js';
 import { INBOX_READ_AHEAD } from '../../../src/base/bus/topology.js';

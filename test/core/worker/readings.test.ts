@@ -1,5 +1,5 @@
 // A schema reads a stored value once per task.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { capability, type Offer, workflow } from 'muster';
 import { z } from 'zod';
 import { readStored } from '../../../src/core/worker/readings/read.js';

@@ -1,5 +1,5 @@
 // Equal idempotency keys mean the same effect, also in the replay of a compensated or edited workflow.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { workflow } from 'muster';
 import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
 import { delay, final, offer, outcome, replay, result, start, useManualWorld, world } from './manual-workflows.js';

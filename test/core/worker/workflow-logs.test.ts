@@ -1,5 +1,5 @@
 // The replay of a workflow neither repeats nor loses log lines, and logging survives an outage.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { capability, type Flow, workflow } from 'muster';
 import { StoreUnavailable } from '../../../src/base/errors/errors.js';
 import { caseCount } from '../../support/seeds.js';

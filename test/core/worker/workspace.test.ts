@@ -2,7 +2,7 @@
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Context, capability, type Flow, workflow } from 'muster';
 import type { MemoryBlobStore } from '../../../src/core/data/blobs/memory-store.js';
 import { Restorer } from '../../../src/core/worker/workspace/restorer.js';

@@ -1,6 +1,6 @@
 // A tool can key its steps by `toolCallId`, whatever ids the provider uses.
 import { generateText, stepCountIs, tool } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { workflow } from 'muster';
 import { durable } from 'muster/ai';
 import { scriptedModel } from 'muster/testing';

@@ -1,5 +1,5 @@
 // The rule that chooses a model.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   COMPLEXITIES,
   type Complexity,

@@ -6,7 +6,7 @@
 import { NodeSDK } from '@opentelemetry/sdk-node';
 import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base';
 import { embed, generateText, Output, streamText } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { agent, capability } from 'muster';
 import { type Durable, durable, type ModelOptions } from 'muster/ai';
 import { z } from 'zod';

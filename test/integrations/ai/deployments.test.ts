@@ -2,7 +2,7 @@
 // the answer to another question. A task that is deferred instead continues when the edit is rolled back.
 
 import { generateText, stepCountIs, streamText, type ToolSet, tool } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Context, capability, type Flow, workflow } from 'muster';
 import { type Durable, durable } from 'muster/ai';
 import { z } from 'zod';

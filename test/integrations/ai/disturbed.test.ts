@@ -3,7 +3,7 @@
 // Invariant: the task ends with the result of an undisturbed loop, and no answer is bought or tool finished twice.
 import { START, StateGraph } from '@langchain/langgraph';
 import { generateText, stepCountIs, streamText } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { agent, type Context, capability, RateLimitedError, workflow } from 'muster';
 import { durable } from 'muster/ai';
 import { contextOf, graphCapability } from 'muster/langgraph';

@@ -1,6 +1,6 @@
 // Embeddings are steps: each is bought and charged once, and belongs to the request that receives it.
 import { embed, embedMany } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { agent, capability } from 'muster';
 import { type Durable, durable } from 'muster/ai';
 import type { Wire } from '../../support/model-protocols.js';

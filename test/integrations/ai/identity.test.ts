@@ -1,6 +1,6 @@
 // The identity of conversations in retries and chats, the remedy for a held task, and what checks and rehearsals claim.
 import { generateText, stepCountIs, streamText } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { agent, type Context, capability, type Flow, type Offer, workflow } from 'muster';
 import { durable, type ModelOptions } from 'muster/ai';
 import { chat, chatHandler } from 'muster/chat';

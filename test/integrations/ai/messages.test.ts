@@ -14,7 +14,7 @@ import {
   type UIMessage,
   validateUIMessages,
 } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { agent, type Client, capability, connect, type Flow, type StreamResponseOptions, workflow } from 'muster';
 import { type Durable, durable } from 'muster/ai';
 import { ManualWorld } from 'muster/testing';

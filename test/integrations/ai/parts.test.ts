@@ -1,6 +1,6 @@
 // The conversions between chunks and parts, judged by the AI SDK's own message builder.
 import { readUIMessageStream, type UIMessage, type UIMessageChunk, validateUIMessages } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { HIDDEN } from '../../../src/integrations/ai/web/contract.js';
 import {
   chunksOf,

@@ -1,7 +1,7 @@
 // A call is charged for what its response reports. The expected amounts use the providers' list prices.
 import { waitForUpdate } from '@pydantic/genai-prices';
 import { generateText, streamText } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Model, ModelOptions } from 'muster/ai';
 import { pricingOf } from '../../../src/integrations/ai/prices.js';
 import { tokensOf } from '../../../src/integrations/ai/tokens.js';

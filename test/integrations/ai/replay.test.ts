@@ -1,6 +1,6 @@
 // Which recorded step a call receives when the code runs again: concurrent, nested and changed conversations.
 import { generateText, stepCountIs, streamText } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Context, capability, type Flow, workflow } from 'muster';
 import { type Durable, durable, type ModelOptions } from 'muster/ai';
 import {

@@ -1,7 +1,7 @@
 // Reservations are judged by what calls spend against a budget, and by which calls the budget refuses.
 import { deflateSync } from 'node:zlib';
 import { generateText, type UserContent } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Durable } from 'muster/ai';
 import { caseCount } from '../../support/seeds.js';
 import { PRICES, useFleet } from './fleet.js';

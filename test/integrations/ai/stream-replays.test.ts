@@ -4,7 +4,7 @@
 // has to discard a step that it has seen finish.
 import type { LanguageModelV3 } from '@ai-sdk/provider';
 import { createUIMessageStream, smoothStream, stepCountIs, streamText, type UIMessage, type UIMessageChunk } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { agent, type Context, capability, workflow } from 'muster';
 import { type Durable, durable } from 'muster/ai';
 import { ManualWorld } from 'muster/testing';

@@ -5,7 +5,7 @@ import { BaseChatModel } from '@langchain/core/language_models/chat_models';
 import { AIMessage, AIMessageChunk } from '@langchain/core/messages';
 import { ChatGenerationChunk } from '@langchain/core/outputs';
 import { streamText } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { agent, type Client, type Context, capability, connect, workflow } from 'muster';
 import { durable } from 'muster/ai';
 import { graphCapability, MeteredEmbeddings } from 'muster/langgraph';

@@ -1,5 +1,5 @@
 // A check accounts for all unfinished and scheduled work, and claims only what it has compared.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { agent, capability, type Flow, type Offer, workflow } from 'muster';
 import { checkWorkflows } from 'muster/testing';
 import { startTrialAgent } from '../../../src/app/agent/agent.js';

@@ -1,7 +1,7 @@
 // What a deployment of changed code does to a running workflow, and what the check says about it beforehand.
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { capability, type Flow, workflow } from 'muster';
 import { checkWorkflows, rehearseWorkflows } from 'muster/testing';
 import { startTrialAgent } from '../../../src/app/agent/agent.js';

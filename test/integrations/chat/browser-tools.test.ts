@@ -8,7 +8,7 @@ import {
   streamText,
   tool,
 } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { agent, type Client, connect } from 'muster';
 import { chat, chatHandler } from 'muster/chat';
 import {

@@ -3,7 +3,7 @@
 // Invariant: every page ends up equal to the stored conversation, the next turn works, and no finished tool repeats.
 import { isDeepStrictEqual } from 'node:util';
 import { isToolUIPart, validateUIMessages } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { eventually } from '../../support/eventually.js';
 import { type Handler, openTab, stored, type Tab } from './tab.js';
 

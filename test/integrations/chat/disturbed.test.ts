@@ -1,5 +1,5 @@
 // See disturbances.ts. In memory, a kill is the loss of every running attempt.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Context, connect } from 'muster';
 import { chatHandler } from 'muster/chat';
 import { caseCount } from '../../support/seeds.js';

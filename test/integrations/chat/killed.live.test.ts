@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { chatHandler } from 'muster/chat';
 import { describeWithPostgres, postgresUrl } from '../../support/postgres.js';
 import { caseCount } from '../../support/seeds.js';

@@ -1,7 +1,7 @@
 // Invariant: whatever ends a turn, no effect repeats, the conversation agrees with the bank, and neither a provider
 // nor a browser receives what is not meant for it.
 import { isToolUIPart, lastAssistantMessageIsCompleteWithToolCalls, validateUIMessages } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Client, connect } from 'muster';
 import { chatHandler } from 'muster/chat';
 import { Ancestry } from '../../../src/core/tasks/replay/ancestry.js';

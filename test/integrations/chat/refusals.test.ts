@@ -1,7 +1,7 @@
 // Invariant: a chat recovers from a model's refusals. The model gets each turn whole or not at all, and the user keeps all.
 
 import { convertToModelMessages, stepCountIs, streamText, tool } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { chat } from 'muster/chat';
 import { scriptedModel } from 'muster/testing';
 import { z } from 'zod';

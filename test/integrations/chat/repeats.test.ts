@@ -1,7 +1,7 @@
 // Invariant: neither Regenerate nor a message after Stop repeats an effect.
 
 import { convertToModelMessages, generateText, stepCountIs, streamText, tool } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { capability, workflow } from 'muster';
 import { durable } from 'muster/ai';
 import { type ChatTurn, chat, chatUser } from 'muster/chat';

@@ -1,6 +1,6 @@
 // Invariant: wherever in the tree of a message an effect has happened, a regenerated answer does not repeat it.
 import { generateText, stepCountIs, streamText, type ToolSet, tool } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { capability, type Flow, workflow } from 'muster';
 import { durable } from 'muster/ai';
 import { chat } from 'muster/chat';

@@ -1,7 +1,7 @@
 // Wherever its turns end, a coding agent's commit is the one that git makes after the same commands in one checkout.
 import { execSync } from 'node:child_process';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { codingAgent } from 'muster/coding';
 import { agent, connect } from '../../../src/index.js';
 import { git } from '../../../src/integrations/repositories/repository.js';

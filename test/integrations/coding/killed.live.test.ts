@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { implementContract } from '../../../samples/src/coder.js';
 import { git } from '../../../src/integrations/repositories/repository.js';
 import { environmentOf } from '../../interfaces/cli/terminal.js';

@@ -4,7 +4,7 @@ import { AIMessage, type BaseMessage, HumanMessage, type ToolMessage } from '@la
 import { type ToolRuntime, tool } from '@langchain/core/tools';
 import { MessagesAnnotation, START, StateGraph } from '@langchain/langgraph';
 import { ToolNode, toolsCondition } from '@langchain/langgraph/prebuilt';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { createAgent, createMiddleware } from 'langchain';
 import { z } from 'zod';
 import { contextOf, type Graph, graphCapability } from '../../../src/integrations/langgraph/index.js';

@@ -5,7 +5,7 @@ import { AIMessage } from '@langchain/core/messages';
 import { tool } from '@langchain/core/tools';
 import { entrypoint, interrupt, task } from '@langchain/langgraph';
 import { ToolNode } from '@langchain/langgraph/prebuilt';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { z } from 'zod';
 import { type Graph, graphCapability } from '../../../src/integrations/langgraph/index.js';
 import { caseCount } from '../../support/seeds.js';

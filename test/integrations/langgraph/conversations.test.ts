@@ -11,7 +11,7 @@ import {
   StateSchema,
 } from '@langchain/langgraph';
 import { ToolNode, toolsCondition } from '@langchain/langgraph/prebuilt';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { createAgent } from 'langchain';
 import { z } from 'zod';
 import { storeReader } from '../../../src/app/stores.js';

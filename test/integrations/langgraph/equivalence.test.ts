@@ -2,7 +2,7 @@
 // uses the results that the person saw, and repeats a task only for a node that failed after it got the result.
 import { once } from 'node:events';
 import { interrupt, type LangGraphRunnableConfig, START, StateGraph } from '@langchain/langgraph';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { capability } from '../../../src/core/worker/capability.js';
 import { ask, contextOf, graphCapability } from '../../../src/integrations/langgraph/index.js';
 import { eventually } from '../../support/eventually.js';

@@ -4,7 +4,7 @@ import { BaseChatModel } from '@langchain/core/language_models/chat_models';
 import { AIMessage, type BaseMessage } from '@langchain/core/messages';
 import { tool } from '@langchain/core/tools';
 import { Command, entrypoint, getConfig, type Interrupt, MemorySaver } from '@langchain/langgraph';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   type AgentMiddleware,
   createAgent,

@@ -20,7 +20,7 @@ import {
   task,
 } from '@langchain/langgraph';
 import { ToolNode } from '@langchain/langgraph/prebuilt';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { z } from 'zod';
 import { contextOf, graphCapability } from '../../../src/integrations/langgraph/index.js';
 import { eventually } from '../../support/eventually.js';

@@ -1,6 +1,6 @@
 // Work that runs beside a failure finishes and is recorded, so that the retry does not repeat it.
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Context, capability, type Offer } from 'muster';
 import { contextOf, graphCapability } from '../../../src/integrations/langgraph/index.js';
 import { caseCount } from '../../support/seeds.js';

@@ -1,7 +1,7 @@
 // With a TenantStore, each tenant sees what it would see in a store of its own.
 import { START, StateGraph } from '@langchain/langgraph';
 import { type BaseStore, InMemoryStore } from '@langchain/langgraph-checkpoint';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { graphCapability, TenantStore } from '../../../src/integrations/langgraph/index.js';
 import { Stage, State } from './stage.js';
 

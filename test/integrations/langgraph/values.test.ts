@@ -1,7 +1,7 @@
 // A value of the state is the same after a retry, and reaches the caller of the task.
 import { ToolMessage } from '@langchain/core/messages';
 import { Annotation, Command, entrypoint, interrupt, MemorySaver, Send, START, StateGraph } from '@langchain/langgraph';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { z } from 'zod';
 import { graphCapability } from '../../../src/integrations/langgraph/index.js';
 import { caseCount, seedOr } from '../../support/seeds.js';

@@ -4,7 +4,7 @@ import { Agent, request } from 'node:http';
 import { connect } from 'node:net';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { errorTable } from '../../../src/app/catalog.js';
 import { ROUTES } from '../../../src/interfaces/api/routes.js';
 import { anyText } from '../../support/any-text.js';

@@ -1,7 +1,7 @@
 // `doctor` as a preflight check: what it says about unseen areas, policies and limits.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { brokerSettingsFindings } from '../../../src/interfaces/cli/commands/doctor/broker-findings.js';
 import { brokerFindings } from '../../../src/interfaces/cli/commands/doctor/findings.js';
 import { limitFindings, negotiatedFindings } from '../../../src/interfaces/cli/commands/doctor/limit-findings.js';

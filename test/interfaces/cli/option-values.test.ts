@@ -1,5 +1,5 @@
 // Durations as people type them.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { readDuration } from '../../../src/interfaces/cli/input/option-values.js';
 
 const UNITS = { ms: 1, s: 1000, m: 60_000, min: 60_000, h: 3_600_000, d: 86_400_000 } as const;

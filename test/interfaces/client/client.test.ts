@@ -1,5 +1,5 @@
 // `muster/client` against the HTTP API of a fleet in memory, also over a network that loses requests and responses.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { z } from 'zod';
 import { agent, type Client, capability, connect, NonRetryableError, topic, workflow } from '../../../src/index.js';
 import {

@@ -1,5 +1,5 @@
 // The time axis of an execution: compression, zoom and ticks.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { scaleOf } from '../../../src/interfaces/dashboard/execution/scale.js';
 import { fitted, panned, ticksOf, viewportOf, zoomed } from '../../../src/interfaces/dashboard/execution/viewport.js';
 

@@ -1,5 +1,5 @@
 // The logic of the execution screen: rows, folds, the critical path, causes and selection.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { barsOf, legendOf } from '../../../src/interfaces/dashboard/execution/bars.js';
 import { criticalPath } from '../../../src/interfaces/dashboard/execution/critical-path.js';
 import { folded, isFold } from '../../../src/interfaces/dashboard/execution/folds.js';

@@ -1,5 +1,5 @@
 // The form's invariant, without a browser: it sends the value that it displays, or it objects.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { z } from 'zod';
 import { publishedSchema } from '../../../src/base/json/published-schema.js';
 import { compileSchema } from '../../../src/base/json/schema.js';

@@ -1,5 +1,5 @@
 // The logic of the dependency graph: folds, edges and layout.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { TreeTask } from '../../../src/core/queue/task/lookup.js';
 import { BOX, layoutOf } from '../../../src/interfaces/dashboard/execution/graph-layout.js';
 import { graphOf } from '../../../src/interfaces/dashboard/execution/graph-model.js';

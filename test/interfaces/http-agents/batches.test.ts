@@ -1,6 +1,6 @@
 // What lets an SDK over HTTP be fast and responsive: batched claims and results, waiting heartbeats, input validation,
 // and the separate rate limit.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Client } from '../../../src/app/client/client.js';
 import { connect } from '../../../src/app/client/connect.js';
 import type { Delivery } from '../../../src/base/bus/port.js';

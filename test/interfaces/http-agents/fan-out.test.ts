@@ -1,5 +1,5 @@
 // An HTTP agent with many open steps receives their ends in order, and its turns cost the same however many are open.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { agent, capability } from 'muster';
 import { z } from 'zod';
 import { Execution } from '../../../src/core/workflows/engine/execution.js';

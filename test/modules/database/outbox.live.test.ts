@@ -1,5 +1,5 @@
 // The outbox, with two managers: a commit starts its work once and in order, and a rollback starts nothing.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { connect } from '../../../src/app/client/connect.js';
 import { storeReader } from '../../../src/app/stores.js';
 import { metricsOf } from '../../../src/app/telemetry/metrics-endpoint.js';

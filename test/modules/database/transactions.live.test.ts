@@ -1,5 +1,5 @@
 // Transactions of the application commit once per key, whatever fails around their commit.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Pool, type PoolClient } from 'pg';
 import { capability } from '../../../src/core/worker/capability.js';
 import { workflow } from '../../../src/core/workflows/flow/workflow.js';

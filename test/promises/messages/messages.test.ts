@@ -1,5 +1,5 @@
 // The promise for messages, on real servers: what Muster has accepted is handled, or Muster reports that it was not.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Client } from '../../../src/index.js';
 import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
 import { DeployedWorld } from '../../support/deployed-world.js';

@@ -1,5 +1,5 @@
 // Workflows as data. agents/interpreter.py and interpreter.mjs run them with the SDK of their language.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 export type Program =
   /** `fails`: how often its code throws. `hangs`: its code never returns in an agent that was started with HANG=1. */

@@ -1,7 +1,7 @@
 /** Invariant: broken or risky code inside a page or a configuration file is a finding or a gap. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { contentCheck } from '../../../samples/src/content-check.js';
 import { aDirectory } from './support.js';
 

@@ -1,5 +1,5 @@
 /** Invariant: an environment runs only commands that were written for it, and all of them come from one file. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { deploymentOf, textsOf } from '../../../samples/src/project/deployment.js';
 import type { Settings } from '../../../samples/src/project/settings.js';
 import { failure } from './support.js';

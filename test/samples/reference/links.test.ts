@@ -1,7 +1,7 @@
 // Every relative link, image and anchor of generated documentation resolves, or is plain text.
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { docsHtml, htmlName } from '../../../samples/src/docs-html.js';
 import { writeDocs, writeDocsInput } from '../../../samples/src/documentation.js';
 import { writeDeploymentGuide, writeUserGuide } from '../../../samples/src/guides.js';

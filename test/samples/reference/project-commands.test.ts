@@ -1,7 +1,7 @@
 /** Where a project's commands come from, and what they install, test and serve. No test needs a registry. */
 import { chmod, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { runTests, runTestsInput } from '../../../samples/src/cicd.js';
 import { deploySite, deploySiteInput } from '../../../samples/src/infrastructure.js';
 import { commandChanges } from '../../../samples/src/project/changes.js';

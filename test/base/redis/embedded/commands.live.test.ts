@@ -1,5 +1,5 @@
 // The embedded server answers commands and scripts as Redis does. The stores' own tests run on both servers too.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Redis } from 'ioredis';
 import { runScript } from '../../../../src/base/redis/script.js';
 import { embeddedRedis } from '../../../support/embedded.js';

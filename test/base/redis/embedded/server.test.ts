@@ -1,7 +1,7 @@
 // What the embedded server does that a comparison with Redis cannot show.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { EmbeddedConnection } from '../../../../src/base/redis/embedded/connection.js';
 import { EmbeddedServer } from '../../../../src/base/redis/embedded/server.js';
 import { runScript } from '../../../../src/base/redis/script.js';

@@ -2,7 +2,7 @@
 // refers to it, and is deleted after all of them are gone.
 
 import { Readable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MemoryWorld, portsOf } from '../../../../src/app/memory-stores.js';
 import { loadConfig } from '../../../../src/base/process/config.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';

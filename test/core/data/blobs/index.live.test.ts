@@ -1,6 +1,6 @@
 // The BlobIndex on Redis and in memory, against a model of when blobs may be deleted.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BlobIndex } from '../../../../src/core/data/blobs/redis-store.js';
 import { CHECK_INTERVAL_MS, DELETE_BATCH } from '../../../../src/core/data/blobs/store.js';
 import { embeddedRedis } from '../../../support/embedded.js';

@@ -5,7 +5,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { loadConfig } from '../../../../src/base/process/config.js';
 import { systemClock } from '../../../../src/base/time/clock.js';
 import { Blobs } from '../../../../src/core/data/blobs/blobs.js';

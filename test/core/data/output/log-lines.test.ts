@@ -1,5 +1,5 @@
 // A stored log line is valid JSON within its size limit, whatever was logged.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { redact } from '../../../../src/base/telemetry/redact.js';
 import { encodeLine, MAX_LINE_BYTES } from '../../../../src/core/data/output/logs/rules.js';
 

@@ -1,5 +1,5 @@
 // The pure rules of streams.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { fromCursor, toCursor } from '../../../../src/core/data/output/rules.js';
 
 it('reads back the positions of any cursor', async () => {

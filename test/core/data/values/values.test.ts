@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
 import { Readable } from 'node:stream';
 import { promisify } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { agent, capability, connect, type Offer, workflow } from 'muster';
 import { z } from 'zod';
 import type { Client } from '../../../../src/app/client/client.js';

@@ -1,6 +1,6 @@
 // Runs the FeedStore contract tests on Redis.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type FeedEntry, FeedStore } from '../../../../src/core/messaging/events/redis-store.js';
 import { embeddedRedis } from '../../../support/embedded.js';
 import { eventually } from '../../../support/eventually.js';

@@ -1,5 +1,5 @@
 // Event filtering matches the broker's topic exchanges, in bounded time for any pattern.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { matchesFilter, matchesTopic, placeOf } from '../../../../src/core/messaging/events/rules.js';
 
 describe('a pattern', () => {

@@ -1,6 +1,6 @@
 // The RelayStore on Redis agrees with the one in memory.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { redisRelayStore } from '../../../../src/core/messaging/relays/redis-store.js';
 import type { RelayStore } from '../../../../src/core/messaging/relays/store.js';
 import { newStores } from '../../../support/embedded.js';

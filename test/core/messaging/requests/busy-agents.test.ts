@@ -1,5 +1,5 @@
 // Requests and broadcasts to agents that are full, failing, reconnecting or stopping.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   type AgentOptions,
   agent,

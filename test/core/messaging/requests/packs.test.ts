@@ -1,5 +1,5 @@
 // Requests and responses that share a message behave as if each had its own.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { instanceKey, instanceQueue, instanceTopology, requestKeyFor } from '../../../../src/base/bus/topology.js';
 import { agent, capability } from '../../../../src/index.js';
 import { caseCount } from '../../../support/seeds.js';

@@ -1,5 +1,5 @@
 // Load balancing: which agent is tried first, and the fallback order.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { explainSkipped, type Routing, route, type Strategy } from '../../../../src/core/messaging/requests/rules.js';
 import type { AgentRecord } from '../../../../src/core/registry/contract.js';
 import { aFleet, anAgent } from '../../registry/agents.js';

@@ -1,5 +1,5 @@
 // A deployment that changes the patterns of a durable subscription neither loses nor misdirects an event.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { z } from 'zod';
 import { subscriptionTopology } from '../../../../src/base/bus/topology.js';
 import { matchesTopic } from '../../../../src/core/messaging/events/rules.js';

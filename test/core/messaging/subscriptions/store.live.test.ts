@@ -1,6 +1,6 @@
 // The SubscriptionStore on Redis agrees with the one in memory.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SubscriptionStore } from '../../../../src/core/messaging/subscriptions/redis-store.js';
 import { newStores } from '../../../support/embedded.js';
 import { liveTasks } from '../../../support/live-tasks.js';

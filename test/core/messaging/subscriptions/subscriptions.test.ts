@@ -1,5 +1,5 @@
 // What a subscriber observes: retries, order, bounds, schemas, patterns and shutdown.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { z } from 'zod';
 import { deleteSubscription, listSubscriptions } from '../../../../src/core/messaging/subscriptions/operate.js';
 import { subscribe } from '../../../../src/core/messaging/subscriptions/subscribe.js';

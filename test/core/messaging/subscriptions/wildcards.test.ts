@@ -1,5 +1,5 @@
 // Patterns with more than two '#', which RabbitMQ refuses to bind since 4.3.5.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { subscriptionQueue, subscriptionTopology } from '../../../../src/base/bus/topology.js';
 import { isolatedConfig } from '../../../../src/base/process/config.js';
 import { matchesTopic } from '../../../../src/core/messaging/events/rules.js';

@@ -1,5 +1,5 @@
 // Pauses and fleet-wide breakers, judged by when handlers start and by what reaches the broker.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { capability, workflow } from 'muster';
 import { closeBreaker, openBreaker } from '../../../../src/core/policies/breakers/manage.js';
 import { setPaused } from '../../../../src/core/tasks/views/queues.js';

@@ -1,6 +1,6 @@
 // Limits, judged by when handlers start. test/sim/admission.test.ts combines these situations at random.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   type AgentOptions,
   agent,

@@ -1,6 +1,6 @@
 // Runs the BreakerStore contract tests on Redis, and compares it with the embedded server on random operations.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Redis } from 'ioredis';
 import { keysFor } from '../../../../src/app/catalog.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';

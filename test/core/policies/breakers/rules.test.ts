@@ -1,7 +1,7 @@
 // When a circuit breaker opens, how long it stays open, and who may probe. Each rule is tested alone, then against a
 // reference model that recounts all outcomes.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { BreakerRules } from '../../../../src/base/process/config.js';
 import type { BreakerState } from '../../../../src/core/policies/breakers/redis-store.js';
 import {

@@ -1,5 +1,5 @@
 // A failing tenant blocks only itself, while an outage still opens the breaker of the capability.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { capability } from 'muster';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { KnownBreakers } from '../../../../src/core/policies/breakers/known.js';

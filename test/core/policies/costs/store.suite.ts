@@ -1,6 +1,6 @@
 // Contract tests for every CostStore, together with the budget store that writes to it.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Amounts } from '../../../../src/core/policies/budgets/contract.js';
 import { storeCharge } from '../../../../src/core/policies/budgets/spend.js';
 import type { BudgetStore } from '../../../../src/core/policies/budgets/store.js';

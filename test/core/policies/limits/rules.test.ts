@@ -1,6 +1,6 @@
 // Round-robin and token bucket rules, checked against their invariants and a reference model.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { waitForToken } from '../../../../src/core/policies/limits/rules.js';
 import { caseCount } from '../../../support/seeds.js';
 import { embeddedTasks } from '../../../support/task-model.js';

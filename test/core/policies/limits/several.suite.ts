@@ -1,5 +1,5 @@
 // Several limits per task, limits with locks, patterns and weights, on both stores.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Verdict } from '../../../../src/core/queue/attempt/store.js';
 import { prepareTask } from '../../../../src/core/queue/submit/prepare.js';
 import type { NewTask } from '../../../../src/core/queue/submit/store.js';

@@ -1,7 +1,7 @@
 // Seeded random sequences of lock operations, and the invariant of every store: never two exclusive holders, and tokens
 // never decrease.
 import assert from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { LockStore } from '../../../../src/core/policies/locks/redis-store.js';
 import type { Held, LockReply, LockRequest } from '../../../../src/core/policies/locks/store.js';
 import { LEASE, type LockStoreWorld } from './world.js';

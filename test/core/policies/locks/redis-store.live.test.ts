@@ -1,6 +1,6 @@
 // Runs the LockStore contract tests on Redis, and compares it with the embedded server on random operations.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Redis } from 'ioredis';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
 import { RECOVERY, TICKET } from '../../../../src/core/policies/locks/keys.js';

@@ -1,6 +1,6 @@
 // A generated month of deployments, judged by the rules in docs/guides/releases.md. Two services count their versions
 // separately, so they share release names by accident. An operator stops whatever the list says can be shut down.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { capability, type Offer, workflow } from '../../../../src/index.js';
 import type { Stage } from './releases.suite.js';
 

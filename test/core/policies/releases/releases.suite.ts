@@ -1,5 +1,5 @@
 // Work runs only on agents that fit it, and finishes on the release that began it. Judged by where handlers run.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { z } from 'zod';
 import type { RunningAgent } from '../../../../src/app/agent/agent.js';
 import type { Client } from '../../../../src/app/client/client.js';

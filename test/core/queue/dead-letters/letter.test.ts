@@ -1,5 +1,5 @@
 // Any dead letter survives a round trip through a queue, a file and an edit. A failure prints its seed.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { IncomingMessage, OutgoingMessage } from '../../../../src/base/bus/port.js';
 import { linesOf } from '../../../../src/base/files/lines.js';
 import { deadLetter, exportedLetter } from '../../../../src/core/queue/dead-letters/contract.js';

@@ -1,5 +1,5 @@
 // What thrown values say about their retry, and the verdicts that follow from it.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { errorRecord } from '../../../../src/base/errors/record.js';
 import { adviceOf } from '../../../../src/base/errors/retry-advice.js';
 import { NonRetryableError, RateLimitedError, RetryAfterError } from '../../../../src/base/errors/retry-errors.js';

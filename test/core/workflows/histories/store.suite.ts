@@ -1,5 +1,5 @@
 // Contract tests for every WorkflowStore, in memory, on Redis and on PostgreSQL.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { readReceipt, writeReceipt } from '../../../../src/core/workflows/histories/receipts.js';
 import { applyChange, type KeptWorkflow } from '../../../../src/core/workflows/histories/rules.js';
 import { type Change, MAX_BYTES, type WorkflowStore } from '../../../../src/core/workflows/histories/store.js';

@@ -1,5 +1,5 @@
 // Contract tests for every AnswerCache.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type AnswerCache, MAX_ANSWER_BYTES, sizeOf } from '../../../../src/integrations/ai/models/store.js';
 import { eventually } from '../../../support/eventually.js';
 

@@ -1,6 +1,6 @@
 // UiMessage, judged by the AI SDK's own parser and message builder.
 import { readUIMessageStream, type UIMessage, type UIMessageChunk, uiMessageChunkSchema } from 'ai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Emitted, type UiChunk, UiMessage } from '../../../../src/integrations/ai/web/ui-message.js';
 import { caseCount } from '../../../support/seeds.js';
 

@@ -1,6 +1,6 @@
 // How the parts of a message become the input of a capability.
 import { Part } from '@a2a-js/sdk';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { z } from 'zod';
 import { partsOf, valueFrom } from '../../../../src/interfaces/api/a2a/parts.js';
 

@@ -1,5 +1,5 @@
 // Scans of an inbox that is slow to read: they read only its end, and still report each pending request once.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Client } from '../../../../src/app/client/client.js';
 import { Instance } from '../../../../src/app/instance.js';
 import { MemoryWorld, portsOf } from '../../../../src/app/memory-stores.js';

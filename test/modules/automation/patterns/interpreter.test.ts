@@ -1,6 +1,6 @@
 // Generated patterns must give the same result and submit the same tasks as a plain interpreter of docs/guides/patterns.md.
 // The interpreter runs one step at a time on a syntax tree, and shares no code with the engine.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { agent, type Client, capability, connect, patterns } from '../../../../src/index.js';
 import { Chance } from '../../../../src/interfaces/testing/simulation/seeded-random.js';
 import { caseCount } from '../../../support/seeds.js';

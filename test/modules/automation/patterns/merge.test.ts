@@ -1,6 +1,6 @@
 // Merging results: examples, and what must hold for any results.
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { merge } from '../../../../src/modules/automation/patterns/merge.js';
 
 it.each([

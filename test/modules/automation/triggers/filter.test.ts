@@ -1,5 +1,5 @@
 // Filters of triggers, and the trimming of large events.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { valueAt } from '../../../../src/modules/automation/patterns/template.js';
 import { filterProblem } from '../../../../src/modules/automation/triggers/check-filter.js';
 import type { EventTrigger } from '../../../../src/modules/automation/triggers/contract.js';

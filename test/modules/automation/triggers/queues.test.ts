@@ -1,6 +1,6 @@
 // Triggers on another application's queue, in memory and in virtual time.
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Instance } from '../../../../src/app/instance.js';
 import type { OutgoingMessage } from '../../../../src/base/bus/port.js';
 import { agent, capability } from '../../../../src/index.js';

@@ -1,5 +1,5 @@
 // When a trigger fires, holds and stops.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { triggerSpec } from '../../../../src/modules/automation/triggers/contract.js';
 import {
   afterCheck,

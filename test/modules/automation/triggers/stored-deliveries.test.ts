@@ -1,5 +1,5 @@
 // No delivery that matches is lost: it ends as work, a duplicate or a dead letter. In memory, on virtual time.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { storeReader } from '../../../../src/app/stores.js';
 import { StoreUnavailable } from '../../../../src/base/errors/errors.js';
 import { agent, workflow } from '../../../../src/index.js';

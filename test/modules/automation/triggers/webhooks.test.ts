@@ -3,7 +3,7 @@ import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { prDeploymentContract } from '../../../../samples/src/workflows/pr-deployment.js';
 import { agent, type Client, connect, workflow } from '../../../../src/index.js';
 import type { TriggerSpec } from '../../../../src/modules/automation/triggers/contract.js';

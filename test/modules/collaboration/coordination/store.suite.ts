@@ -1,6 +1,6 @@
 // Contract tests for every SyncStore. Invariant: a round passes exactly when enough distinct parties join it before it
 // closes, and no call counts for two rounds.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type {
   Arrival,
   Arrived,

@@ -1,6 +1,6 @@
 // The voting rules, checked against every possible continuation of a vote.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CHOICES, type Choice, toThousandths, voteSpec } from '../../../../src/core/ports/votes/contract.js';
 import type { Counts, Terms } from '../../../../src/modules/collaboration/votes/rules.js';
 import { newStores } from '../../../support/embedded.js';

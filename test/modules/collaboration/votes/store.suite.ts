@@ -1,6 +1,6 @@
 // Contract tests for every VoteStore, in memory and on Redis.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type BallotSpec, CHOICES } from '../../../../src/core/ports/votes/contract.js';
 import type { NewVote, VoteStore } from '../../../../src/modules/collaboration/votes/redis-store.js';
 import type { Terms } from '../../../../src/modules/collaboration/votes/rules.js';

@@ -1,5 +1,5 @@
 // Merged pages from several partitions yield the whole list in order.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { mergePages, type PartitionPage } from '../../../../src/modules/storage/partitions/pages.js';
 
 /** A page of a list of numbers. Scans up to `most` of them and skips odd ones, like a filter. */

@@ -5,7 +5,7 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { z } from 'zod';
 import { agent, type Client, type Context, capability, workflow } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';

@@ -1,6 +1,6 @@
 // Every kind of name, used by two tenants in a random order.
 import { Annotation, START, StateGraph } from '@langchain/langgraph';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { NAME_KINDS, type NameKind } from '../../../../src/core/queue/submit/tenant-names.js';
 import { agent, type Client, type Context, capability, type SubmitOptions } from '../../../../src/index.js';
 import { MusterSaver } from '../../../../src/integrations/langgraph/index.js';

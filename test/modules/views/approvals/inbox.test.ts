@@ -1,5 +1,5 @@
 // The approvals inbox and the history of decisions, through the HTTP API of an in-memory fleet.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { agent, type Client, capability, connect, workflow } from 'muster';
 import { z } from 'zod';
 import { storeReader } from '../../../../src/app/stores.js';

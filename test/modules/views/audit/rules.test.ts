@@ -1,7 +1,7 @@
 // The audit's invariants: every state that the scripts can reach is accepted, and each kind of drift is detected and,
 // where safe, repaired. test/modules/views/audit/audit.live.test.ts injects the same drift into Redis.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TRANSITIONS } from '../../../../src/core/queue/task/rules/states.js';
 import { RedisAuditStore } from '../../../../src/modules/views/audit/redis-store.js';
 import { type Finding, INVARIANTS, RULES } from '../../../../src/modules/views/audit/rules/invariants.js';

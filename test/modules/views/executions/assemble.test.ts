@@ -1,5 +1,5 @@
 // The invariants of an execution, for generated tasks, histories and costs, whose times may contradict each other.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { IN_STEPS } from '../../../../src/core/policies/costs/rules.js';
 import type { TreeTask } from '../../../../src/core/queue/task/lookup.js';
 import { taskState } from '../../../../src/core/tasks/contract.js';

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { formatDuration } from '../../../../src/base/time/duration.js';
 import { TASK_STATES, type Task } from '../../../../src/core/tasks/contract.js';
 import { readTooEarly, renderWaterfall, waterfall } from '../../../../src/modules/views/tasks/rules/waterfall.js';

@@ -1,6 +1,6 @@
 // Charts count each event once, in every range and grouping, and show what was not recorded as a gap.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MEMORY_KEYS } from '../../../../src/app/memory-stores.js';
 import { systemNames } from '../../../../src/base/time/clock.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';

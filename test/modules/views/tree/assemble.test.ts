@@ -1,5 +1,5 @@
 // Assembling, folding and drawing a tree, compared with a naive model on generated forests.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Amounts } from '../../../../src/core/policies/budgets/contract.js';
 import type { TreeTask } from '../../../../src/core/queue/task/lookup.js';
 import { TASK_STATES, type TaskState } from '../../../../src/core/tasks/contract.js';

@@ -1,5 +1,5 @@
 // The names of tasks in paths and errors.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { shorten } from '../../../../src/base/wording.js';
 import { normalizeMessage } from '../../../../src/core/queue/dead-letters/rules/fingerprint.js';
 import { failureOfOutcome } from '../../../../src/core/tasks/read-result.js';

@@ -1,5 +1,5 @@
 // The position and the expected wait of a queued task, compared with when it really starts.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { storeReader } from '../../../../src/app/stores.js';
 import { PRIORITIES } from '../../../../src/base/priority.js';
 import { sleep } from '../../../../src/base/time/clock.js';

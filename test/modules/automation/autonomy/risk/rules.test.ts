@@ -1,5 +1,5 @@
 // How a risk rule's threshold follows the outcomes of the tasks that it approved.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type RiskRule, riskTerms } from '../../../../../src/modules/automation/autonomy/risk/contract.js';
 import { allows, give, learn, riskOf } from '../../../../../src/modules/automation/autonomy/risk/rules.js';
 
