@@ -162,7 +162,7 @@ def approve_all(world: World, tasks: list[str]) -> None:
         states = {task: world.client.task(task)["status"] for task in tasks}
         for approval in world.client.approvals():
             if states[approval.task] == "suspended":
-                world.client.approve(approval.task)
+                world.client.approve(approval.task, key=approval.key)
         return all(state in ("completed", "dead") for state in states.values())
 
     world.until(step, timeout=120)
