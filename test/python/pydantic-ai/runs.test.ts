@@ -173,12 +173,22 @@ describe('providers', () => {
     expect(s.server.calls).toHaveLength(2);
   });
 
-  // Before the test of ModelFallback, which closes the client of the second model.
+  // These two precede the test of ModelFallback, which closes the client of the second model.
   it('falls back after an answer that has filled the context', async () => {
     s.server.next({ text: 'I am so', ending: 'truncated', usage: { input: 224, output: 32 } });
     const id = await s.submit([{ prompt: 'Hi', fallback: 'model' }], { budget: { usd: 1 } });
     expect(await s.result(id)).toEqual(['Hi?']);
     expect(s.server.calls.map(({ model }) => model)).toEqual(['gpt-4o', 'gpt-4o-mini']);
+  });
+
+  it('falls back if a long answer fills a context that had no room for the limit', async () => {
+    s.server.next(
+      { status: 400, errorType: 'the context size is 8192' },
+      { text: 'I am so', ending: 'truncated', usage: { input: 100, output: 8092 } },
+    );
+    const id = await s.submit([{ prompt: 'Hi', fallback: 'model' }], { budget: { usd: 1 } });
+    expect(await s.result(id)).toEqual(['Hi?']);
+    expect(s.server.calls.map(({ model }) => model)).toEqual(['gpt-4o', 'gpt-4o', 'gpt-4o-mini']);
   });
 
   it.each([
@@ -200,16 +210,6 @@ describe('providers', () => {
     const id = await s.submit([{ prompt: 'Hi' }], { budget: { usd: 1 } });
     expect(await s.result(id)).toEqual(['Hi?']);
     expect(s.server.calls.map(({ body }) => body.max_completion_tokens)).toEqual([8192, undefined]);
-  });
-
-  it('falls back if a long answer fills a context that had no room for the limit', async () => {
-    s.server.next(
-      { status: 400, errorType: 'the context size is 8192' },
-      { text: 'I am so', ending: 'truncated', usage: { input: 100, output: 8092 } },
-    );
-    const id = await s.submit([{ prompt: 'Hi', fallback: 'model' }], { budget: { usd: 1 } });
-    expect(await s.result(id)).toEqual(['Hi?']);
-    expect(s.server.calls.map(({ model }) => model)).toEqual(['gpt-4o', 'gpt-4o', 'gpt-4o-mini']);
   });
 
   it('infers no full context from an estimate that misses hidden reasoning', async () => {
