@@ -1,10 +1,11 @@
-// The sources of an earlier version, in a folder of their own, run with the packages of this one.
+// The sources of an earlier version, in a folder of their own, with the packages that it depends on.
+// The folder is inside this checkout, so that Node finds any other package there.
 const { execFileSync } = require('node:child_process');
-const { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } = require('node:fs');
-const { tmpdir } = require('node:os');
-const { dirname, join, resolve } = require('node:path');
+const { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } = require('node:fs');
+const { join, resolve } = require('node:path');
 
 const root = resolve(__dirname, '../..');
+const RELEASES = join(root, '.muster/releases');
 const git = (...args) =>
   execFileSync('git', args, { cwd: root, stdio: ['ignore', 'pipe', 'ignore'], maxBuffer: 2 ** 28 });
 
@@ -17,17 +18,20 @@ function commitOf(revision) {
   }
 }
 
-function extract(commit, directory, packages) {
+/** Returns a new folder. `flags` are passed to `npm ci`. */
+function extract(commit, ...flags) {
+  mkdirSync(RELEASES, { recursive: true });
+  const directory = mkdtempSync(join(RELEASES, `${commit}-`));
   execFileSync('tar', ['-x', '-C', directory], { input: git('archive', commit) });
-  symlinkSync(packages, join(directory, 'node_modules'));
+  execFileSync('npm', ['ci', '--ignore-scripts', '--prefer-offline', ...flags], { cwd: directory, stdio: 'pipe' });
+  return directory;
 }
 
 /** A temporary checkout, which the caller may change. Returns undefined if the commit is unavailable. */
 function checkOut(revision) {
   const commit = commitOf(revision);
   if (commit === undefined) return undefined;
-  const directory = mkdtempSync(join(tmpdir(), 'muster-earlier-'));
-  extract(commit, directory, join(root, 'node_modules'));
+  const directory = extract(commit);
   return { commit, directory, remove: () => rmSync(directory, { recursive: true, force: true }) };
 }
 
@@ -36,12 +40,10 @@ function checkOut(revision) {
  * register.cjs caches compiled sources by path.
  */
 function sharedCheckOut(commit) {
-  const directory = join(root, '.muster/releases', commit);
+  const directory = join(RELEASES, commit);
   if (existsSync(directory)) return directory;
-  mkdirSync(dirname(directory), { recursive: true });
   // Other processes see the whole folder or none.
-  const partial = mkdtempSync(`${directory}-`);
-  extract(commit, partial, '../../../node_modules');
+  const partial = extract(commit, '--omit=dev');
   try {
     renameSync(partial, directory);
   } catch (error) {

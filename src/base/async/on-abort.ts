@@ -1,5 +1,5 @@
-// Shares one listener among all waits on a long-lived AbortSignal, such as a handler's. With one listener per wait,
-// Node would warn of a leak at the eleventh.
+// Shares one listener among all waits on a long-lived AbortSignal, such as a handler's. Node takes linear time to
+// add or remove a listener.
 import type { Cancel } from '../time/clock.js';
 
 type Listener = (reason: unknown) => void;

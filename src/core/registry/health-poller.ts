@@ -1,6 +1,5 @@
 // Probes agents that have a `base_url` over HTTP, and stores their health in the registry. Unhealthy agents are not
 // selected. Runs on the leader; while two managers both consider themselves leader, agents are probed twice.
-import { setMaxListeners } from 'node:events';
 import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { repeat, reportFailure, type Service } from '../../base/async/service.js';
@@ -47,8 +46,6 @@ class HealthPoller {
     this.#failures = new Map();
     for (const { instance, health_status } of targets)
       this.#failures.set(instance, known.get(instance) ?? failuresOf(health_status));
-    // Each request listens to the signal. Above ten listeners, Node would warn of a memory leak.
-    setMaxListeners(0, signal);
     const waiting = [...targets];
     const probeNext = async (): Promise<void> => {
       for (let agent = waiting.shift(); agent !== undefined && !signal.aborted; agent = waiting.shift())

@@ -1,6 +1,5 @@
 // Starts and stops the HTTP API: the server with its routes, the event WebSocket and the metrics port.
 
-import { setMaxListeners } from 'node:events';
 import type { FastifyInstance } from 'fastify';
 import type { Client } from '../../app/client/client.js';
 import type { ProcessMetrics } from '../../app/telemetry/process-metrics.js';
@@ -48,8 +47,6 @@ async function start(client: Client, options: ApiOptions): Promise<Api> {
   const { host, authenticator } = options;
   requireTls(host, client.instance.config);
   const stopping = new AbortController();
-  // Every request and stream adds a listener, and Node warns above ten.
-  setMaxListeners(0, stopping.signal);
   const services = await openServices(client, authenticator, isLoopback(host));
   const listening = await listen(client, options, services, stopping.signal).catch(async (error) => {
     await services.live.stop();

@@ -41,7 +41,7 @@ import { checkBodyType, refuseSocket, sendProblem, sendResponse } from './send-r
 import type { Services } from './services.js';
 import { streamTokenOf } from './stream-token.js';
 import { admitMarked, ResponseMark } from './untrusted.js';
-import { UpgradeFilter } from './upgrade-requests.js';
+import { isEventsSocket } from './upgrade-requests.js';
 
 export interface ServerDeps {
   readonly client: Client;
@@ -76,7 +76,7 @@ const AGENT_WORK =
 const AGENT_RATE_FACTOR = 100;
 /** The statuses with which a request is refused while its sender may still be writing a large body. */
 const EARLY_REFUSALS: ReadonlySet<number> = new Set([403, 404, 405, 413, 503]);
-const NODE_OPTIONS = { IncomingMessage: UpgradeFilter, headersTimeout: RECEIVE_TIMEOUT_MS };
+const NODE_OPTIONS = { shouldUpgradeCallback: isEventsSocket, headersTimeout: RECEIVE_TIMEOUT_MS };
 const REQUEST_ID = /^[A-Za-z0-9._:-]{1,128}$/;
 /** The principal of requests to routes with the role 'anyone'. */
 const ANONYMOUS: Principal = { id: 'anyone', kind: 'local', roles: [] };

@@ -221,12 +221,13 @@ it('on request, shows the comment of a refusal to the next request of its tenant
 
 it('plans without outcomes, and logs why, if they cannot be read', async () => {
   // A damaged record of an earlier request.
-  const damage = capability('plan-and-run').handle((_, { id, token }) =>
-    client.instance.ports.tasks.once(id, token, '#refusal:plan', '{'),
-  );
+  const damage = capability('plan-and-run').handle(async (_, { id, token }) => {
+    await client.instance.ports.tasks.once(id, token, '#refusal:plan', '{');
+    throw Object.assign(new Error('It failed.'), { retryable: false });
+  });
   await agents.pop()!.stop();
   const damaging = await agent('damaging', damage).start(client);
-  await client.result(await client.submit('plan-and-run', {}));
+  await client.outcome(await client.submit('plan-and-run', {}));
   await damaging.stop();
   await startPlanner({ learnFromComments: true });
   server.next(plan({ a: tests(42) }));

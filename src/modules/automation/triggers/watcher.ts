@@ -1,6 +1,5 @@
 // Evaluates the triggers on failures and submits their tasks. Runs in one manager at a time. If two managers overlap, their submissions
 // share an idempotency key and create one task.
-import { setMaxListeners } from 'node:events';
 import { repeat, reportFailure, type Service } from '../../../base/async/service.js';
 import { submitTask } from '../../../core/tasks/client.js';
 import { isFinal } from '../../../core/tasks/contract.js';
@@ -53,8 +52,6 @@ class Watcher {
     const watched = new Set(all.filter(({ stoppedAt }) => stoppedAt === undefined).map(versionKey));
     for (const trigger of this.#due.keys()) if (!watched.has(trigger)) this.#due.delete(trigger);
     if (all.length === 0) return;
-    // Each request listens to the signal. Above ten listeners, Node would warn of a memory leak.
-    setMaxListeners(0, signal);
     for (const trigger of all) {
       const key = versionKey(trigger);
       if (busy.has(key) || signal.aborted) continue;
