@@ -91,6 +91,7 @@ async function run({ commit, directory }, recorder, ...args) {
     text
       .replaceAll(realpathSync(join(directory, 'node_modules')), '/muster/node_modules')
       .replaceAll(`${dirname(dirname(python))}/lib/`, '/python/lib/')
+      .replaceAll(`${dirname(dirname(realpathSync(python)))}/lib/`, '/python/lib/')
       .replaceAll(directory, '/muster')
       .replaceAll(join(__dirname, '../..'), '/muster');
   return { commit, ...rewritten(JSON.parse(stdout), withoutPaths) };

@@ -43,8 +43,8 @@ export const systemClock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),
   after(ms, callback) {
-    // Node fires a longer timer immediately.
-    const timer = setTimeout(callback, Math.min(ms, MAX_TIMER_MS));
+    // Node warns of a negative delay, and fires a longer timer immediately.
+    const timer = setTimeout(callback, Math.min(Math.max(ms, 0), MAX_TIMER_MS));
     return () => clearTimeout(timer);
   },
 };
