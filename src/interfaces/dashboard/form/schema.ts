@@ -81,8 +81,8 @@ export function violationsOf(schema: Schema, value: unknown): Violation[] | unde
   try {
     // The copy also keeps the library from annotating the caller's schema.
     const current = mapSchema(schema, (each) => inCurrentDialect(each, schema.$schema));
-    const options = { draft: '2020-12', shortCircuit: false, formatAssertions: true } as const;
-    ({ errors } = new Validator(current, options).validate(value));
+    const validator = new Validator(current, { defaultDraft: '2020-12', shortCircuit: false, formatAssertions: true });
+    ({ errors } = validator.validate(value));
   } catch {
     return undefined;
   }
