@@ -1,5 +1,4 @@
-// The manager's service that merges the chunks of steps that have ended. Agents cannot do it, because their Redis users
-// may not list the connected processes.
+// The manager's service that merges the chunks of steps that have ended.
 import { repeat, type Service } from '../../../base/async/service.js';
 import { waitForAll } from '../../../base/async/wait-for-all.js';
 import type { CoreInstance } from '../../instance.js';
@@ -10,10 +9,6 @@ import type { ItemsRecord, Replacement, ResultRef, Unmerged } from './store.js';
 const EVERY_MS = 2000;
 /** Time for a step's result to reach the history. */
 const SETTLED_MS = 1000;
-/** A process of an earlier version may reconnect with a cursor. */
-const AFTER_EARLIER_MS = 60_000;
-/** Every version that registers a format reads merged records. */
-const FORMAT = 2;
 /** The items of one merged record, in characters of JSON. It keeps a page small. */
 const MAX_MERGED = 65_536;
 /** A result is searched among this many of the latest history entries. */
@@ -21,12 +16,8 @@ const MAX_ENTRIES = 256;
 const ENTRIES_PER_READ = 16;
 
 export function outputMerger({ ports, emitter }: CoreInstance): Service {
-  const mergeAll = async (signal: AbortSignal): Promise<number | undefined> => {
-    while (!signal.aborted) {
-      if ((await ports.formats.behind(FORMAT)).length > 0) return AFTER_EARLIER_MS;
-      if (!(await mergeSome(ports, SETTLED_MS))) break;
-    }
-    return undefined;
+  const mergeAll = async (signal: AbortSignal): Promise<void> => {
+    while (await mergeSome(ports, SETTLED_MS)) if (signal.aborted) return;
   };
   return repeat('merge output', mergeAll, { clock: ports.clock, emitter, everyMs: EVERY_MS, startsWithWait: true });
 }

@@ -406,12 +406,7 @@ local function finish_run(id)
   local ending = { run = id, status = state, ms = ms, type = workflow_type(run.labels) }
   redis.call('RPUSH', KEY.endings, cjson.encode(ending))
   redis.call('LTRIM', KEY.endings, -10000, -1)
-  notify_watchers(
-    id,
-    run.owner,
-    run.watched,
-    '{"kind":"run_ended","run":"' .. id .. '","status":"' .. state .. '","ms":' .. string.format('%.0f', ms) .. '}'
-  )
+  notify_watchers(id, run.owner, run.watched, '{"kind":"run_ended","run":"' .. id .. '","status":"' .. state .. '"}')
 end
 
 -- Retains a task for as long as submissions with its unique key return its id.

@@ -29,8 +29,7 @@ export interface TaskTimes {
 export type StoreNotice =
   /** `fetch`: the output was omitted because of its size; read it from the store. */
   | ({ readonly kind: 'ended'; readonly fetch?: true } & TaskOutcome)
-  /** `ms` is the time since submission, for clients of the previous version, which emit run.finished themselves. */
-  | { readonly kind: 'run_ended'; readonly run: string; readonly status: 'completed' | 'failed'; readonly ms: number }
+  | { readonly kind: 'run_ended'; readonly run: string; readonly status: 'completed' | 'failed' }
   /** A pick list that the instance fits has tasks without a message. */
   | { readonly kind: 'picks' }
   | { readonly kind: 'cancel'; readonly id: string; readonly reason: string }
