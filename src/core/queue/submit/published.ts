@@ -3,10 +3,7 @@
 
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { isKnown, PartitionUnknown } from '../../../base/partitions.js';
-import { storeFull } from '../../../base/redis/memory.js';
 import type { PublishedTask, Task } from '../../tasks/contract.js';
-import { refusalError } from '../policy.js';
-import { OrderKeyFull } from '../task/errors.js';
 import type { TaskLookup } from '../task/lookup.js';
 import type { Origin } from '../task/origin.js';
 import { FROM_MESSAGE } from '../task/rules/from-message.js';
@@ -14,13 +11,12 @@ import type { ReadyTask } from '../task/store-types.js';
 import type { Submission } from './pipeline.js';
 import { asSubmitted, digestOfPublished, isSameTask, NO_LIMITS, prepareTask, type Stated } from './prepare.js';
 import type { Placed, SubmitRequest } from './request.js';
-import { MAX_PER_ORDER_KEY } from './rules/order.js';
 import type { NewTask, NewTaskStore, SubmitAnswer } from './store.js';
 import { hasTenantKeys, withStoredKeysOfOne } from './tenant-keys.js';
 import { isForeign } from './tenant-names.js';
 import { withoutDebounce } from './unique.js';
 import type { Entrance } from './watermark.js';
-import type { TaskWriter } from './writer.js';
+import { isRejection, type TaskWriter } from './writer.js';
 
 export interface Published
   extends Pick<NewTask, 'id' | 'hasMessage' | 'publishedIn' | 'fingerprint' | 'reply' | 'waitlisted'> {
@@ -114,17 +110,10 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
     const record = records[0]!;
     const { budget, on_budget_spent } = this.#published.task;
     await writer.save(record, origin, { digest: FROM_MESSAGE, budget, on_budget_spent }, answer.outcome);
+    if (isRejection(answer)) throw await writer.errorOf(answer, origin, record, entrance);
     switch (answer.outcome) {
       case 'accepted':
         return { outcome: 'stored', ready: answer.ready };
-      case 'refused':
-        throw refusalError(answer);
-      case 'full':
-        throw entrance.refusal ?? storeFull(answer.memory);
-      case 'order_full':
-        throw OrderKeyFull(record.orderKey!, MAX_PER_ORDER_KEY);
-      case 'tree_cancelled':
-        throw await writer.treeCancelled(origin, answer.top);
       case 'deduplicated':
         await writer.requireOwnHolder(answer.id, record);
         return { outcome: 'deduplicated' };

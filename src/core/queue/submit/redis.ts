@@ -90,10 +90,8 @@ export function redisNewTasks({ redis, keys, execute }: TaskConnection, { releas
         case 'tree_cancelled':
           return { outcome, top: rest[0] as string };
         case 'order_full':
-        case 'task_exists': {
-          const [key] = rest as [string];
-          return { outcome, key };
-        }
+        case 'task_exists':
+          return { outcome, key: rest[0] as string };
         case 'unknown_dependency': {
           const [task, dependency] = rest as [string, string];
           return { outcome, task, dependency };

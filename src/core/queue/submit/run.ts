@@ -4,10 +4,8 @@ import { inBackground } from '../../../base/async/service.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { splitTaskId } from '../../../base/names.js';
-import { storeFull } from '../../../base/redis/memory.js';
 import type { RunSpec } from '../../tasks/contract.js';
-import { refusalError } from '../policy.js';
-import { DuplicateTask, OrderKeyFull, SubmissionInProgress, TaskNotFound, UnknownDependency } from '../task/errors.js';
+import { DuplicateTask, SubmissionInProgress, TaskNotFound, UnknownDependency } from '../task/errors.js';
 import { checkLabels, inherit } from '../task/lineage.js';
 import type { Origin } from '../task/origin.js';
 import type { QueueStore } from '../task/store.js';
@@ -16,11 +14,10 @@ import { mayJoinPayer, originBelowPayer, originOfParent } from './parent.js';
 import type { Submission } from './pipeline.js';
 import { NO_LIMITS, prepareRun, withFreeKeys } from './prepare.js';
 import { isRepeatable, type Placed, type SubmitRequest } from './request.js';
-import { MAX_PER_ORDER_KEY } from './rules/order.js';
 import type { NewRun, NewTask, SubmitRunAnswer } from './store.js';
 import { hasTenantKeys, withStoredKeys } from './tenant-keys.js';
 import type { Entrance } from './watermark.js';
-import { contextOf, submitterOf, type TaskWriter, withoutStep } from './writer.js';
+import { contextOf, isRejection, submitterOf, type TaskWriter, withoutStep } from './writer.js';
 
 const MAX_APPENDED = 500;
 
@@ -130,6 +127,7 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
     const { id: run, origin } = placed;
     if (answer.outcome === 'duplicate' || answer.outcome === 'conflict')
       await writer.requireOwnId(run, this.request.key, placed.tasks[0] ?? {});
+    if (isRejection(answer)) throw await writer.errorOf(answer, origin, records[0]!, entrance);
     switch (answer.outcome) {
       case 'accepted':
         emitter.emit('run.submitted', {
@@ -147,20 +145,10 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
         const differences = await runDifferences(writer.deps.tasks, run, records, this.#spec.tasks);
         throw conflictOf(this.#spec.idempotency_key ?? run, run, differences, this.#spec);
       }
-      case 'too_many':
-        throw writer.tooMany(origin);
-      case 'refused':
-        throw refusalError(answer);
-      case 'full':
-        throw entrance.refusal ?? storeFull(answer.memory);
       case 'busy':
         throw SubmissionInProgress(run);
-      case 'tree_cancelled':
-        throw await writer.treeCancelled(origin, answer.top);
       case 'no_run':
         throw TaskNotFound(run);
-      case 'order_full':
-        throw OrderKeyFull(answer.key, MAX_PER_ORDER_KEY);
       case 'task_exists':
         throw DuplicateTask(answer.key);
       case 'unknown_dependency':

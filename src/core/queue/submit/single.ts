@@ -2,11 +2,8 @@
 
 import { digestOf } from '../../../base/json/digest.js';
 import { isKnown, PartitionUnknown, partitionOf } from '../../../base/partitions.js';
-import { storeFull } from '../../../base/redis/memory.js';
 import type { SingleTaskSpec } from '../../tasks/contract.js';
-import { refusalError } from '../policy.js';
 import { oweOutcome, oweStored } from '../replies/owe.js';
-import { OrderKeyFull } from '../task/errors.js';
 import { checkLabels, inherit } from '../task/lineage.js';
 import type { Origin } from '../task/origin.js';
 import { conflictOf, taskDifferences } from './conflict.js';
@@ -14,11 +11,10 @@ import { mayJoinPayer, originBelowPayer } from './parent.js';
 import type { Submission } from './pipeline.js';
 import { asSubmitted, isSameTask, NO_LIMITS, prepareTask } from './prepare.js';
 import { isRepeatable, type Placed, type SubmitRequest } from './request.js';
-import { MAX_PER_ORDER_KEY } from './rules/order.js';
 import type { NewTask, SubmitAnswer } from './store.js';
 import { hasTenantKeys, withStoredKeysOfOne } from './tenant-keys.js';
 import type { Entrance } from './watermark.js';
-import { contextOf, submitterOf, type TaskWriter, withoutStep } from './writer.js';
+import { contextOf, isRejection, submitterOf, type TaskWriter, withoutStep } from './writer.js';
 
 export interface Submitted {
   readonly id: string;
@@ -88,17 +84,8 @@ export class SingleSubmission implements Submission<SubmitAnswer, Submitted> {
     const writer = this.#writer;
     const task = records[0]!;
     const { key } = this.request;
+    if (isRejection(answer)) throw await writer.errorOf(answer, origin, task, entrance);
     switch (answer.outcome) {
-      case 'refused':
-        throw refusalError(answer);
-      case 'full':
-        throw entrance.refusal ?? storeFull(answer.memory);
-      case 'order_full':
-        throw OrderKeyFull(task.orderKey!, MAX_PER_ORDER_KEY);
-      case 'too_many':
-        throw writer.tooMany(origin);
-      case 'tree_cancelled':
-        throw await writer.treeCancelled(origin, answer.top);
       case 'deduplicated':
         // No task refers to this input, so the erasure of its tenant would not find it.
         if (task !== this.#built && answer.id !== id)

@@ -2,24 +2,21 @@
 // and tasks that Redis has lost.
 
 import { splitTaskId } from '../../../base/names.js';
-import { storeFull } from '../../../base/redis/memory.js';
 import type { RunSpec, SingleTaskSpec, TaskMessage } from '../../tasks/contract.js';
 import type { QueueCommandsDeps } from '../deps.js';
-import { refusalError } from '../policy.js';
-import { IdempotencyConflict, OrderKeyFull } from '../task/errors.js';
+import { IdempotencyConflict } from '../task/errors.js';
 import type { Origin } from '../task/origin.js';
 import { FROM_MESSAGE } from '../task/rules/from-message.js';
 import type { ReadyTask } from '../task/store-types.js';
 import { conflictOf } from './conflict.js';
 import { submit } from './pipeline.js';
-import { asSubmitted, differingFields, NO_LIMITS, prepareForeign, prepareTask, type Stated } from './prepare.js';
+import { asSubmitted, differingFields, NO_LIMITS, prepareForeign, prepareTask } from './prepare.js';
 import { type Adoption, findSame, type Published, PublishedSubmission } from './published.js';
-import { MAX_PER_ORDER_KEY } from './rules/order.js';
 import { RunSubmission, readJoined, type SubmittedRun } from './run.js';
 import { SingleSubmission, type Submitted } from './single.js';
 import type { NewTask, SubmitAnswer } from './store.js';
 import { withoutDebounce } from './unique.js';
-import { type SubmitCommands, TaskWriter } from './writer.js';
+import { isRejection, type Rejection, type SubmitCommands, TaskWriter } from './writer.js';
 
 /** The data needed to restore a lost task. */
 export type LostTask = Pick<ReadyTask, 'id' | 'body' | 'traceparent' | 'root' | 'hops'>;
@@ -55,17 +52,12 @@ export class Submissions {
     return submit(this.#deps, new PublishedSubmission(this.#writer, published), origin);
   }
 
-  /** Whether the task stored under this id is the same task, not another one with the same id. */
-  async #isStored(task: NewTask, stated: Stated): Promise<boolean> {
-    return (await findSame(this.#deps.tasks, task, stated)) !== undefined;
-  }
-
   /** Rejects with IDEMPOTENCY_CONFLICT unless the stored task with this id matches `spec`, apart from dependencies. */
   async requireInRun(id: string, spec: Omit<SingleTaskSpec, 'budget'>, key: string): Promise<void> {
     const { tasks } = this.#deps;
     const { labels } = await readJoined(tasks, splitTaskId(id).run);
     const task = prepareTask(id, { ...spec, workflow_type: labels?.workflow_type }, '', NO_LIMITS);
-    if (await this.#isStored(task, spec)) return;
+    if ((await findSame(tasks, task, spec)) !== undefined) return;
     const [handoffs, body, known] = await Promise.all([tasks.handoffs(id), tasks.body(id), tasks.find(id)]);
     if (body === undefined) throw IdempotencyConflict(key);
     // A handoff changes these two fields.
@@ -83,20 +75,12 @@ export class Submissions {
    * Stores and dispatches a task whose record no longer exists, under the same id. Of several concurrent calls, only
    * one returns 'accepted'.
    */
-  async resubmit(
-    task: NewTask,
-    origin: Origin,
-  ): Promise<Exclude<SubmitAnswer['outcome'], 'too_many' | 'tree_cancelled' | 'order_full' | 'full' | 'refused'>> {
+  async resubmit(task: NewTask, origin: Origin): Promise<Exclude<SubmitAnswer, Rejection>['outcome']> {
     await this.#deps.dispatcher.waitForCapacity();
     const answer = await this.#writer.store(withoutDebounce(task), origin, { mode: 'restored' });
-    if (answer.outcome === 'tree_cancelled') throw await this.#writer.treeCancelled(origin, answer.top);
-    if (answer.outcome === 'full') throw storeFull(answer.memory);
-    if (answer.outcome === 'refused') throw refusalError(answer);
-    const { outcome } = answer;
-    if (outcome === 'too_many') throw this.#writer.tooMany(origin);
-    if (outcome === 'order_full') throw OrderKeyFull(task.orderKey!, MAX_PER_ORDER_KEY);
-    await this.#writer.save(task, origin, { digest: FROM_MESSAGE }, outcome);
-    return outcome;
+    if (isRejection(answer)) throw await this.#writer.errorOf(answer, origin, task);
+    await this.#writer.save(task, origin, { digest: FROM_MESSAGE }, answer.outcome);
+    return answer.outcome;
   }
 
   /** Restores a task that was among the store's lost writes. A task from a run is restored as a standalone task. */

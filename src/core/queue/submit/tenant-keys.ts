@@ -54,10 +54,8 @@ export const hasTenantKeys = ({ tenant, unique, order_key }: Keyed): boolean =>
 export function withStoredKeys<Spec extends Keyed>(tasks: Tasks, id: string, specs: readonly Spec[]): Promise<Spec[]> {
   // One read per key, so that the tasks of a run agree. A queue has no owner: tenants may share it, like a lock.
   const queues = new Map<string, Promise<boolean>>();
-  const findQueue = async (key: string): Promise<Owned | undefined> => {
-    if (!queues.has(key)) queues.set(key, tasks.hasOrderKey(id, key));
-    return (await queues.get(key)) ? {} : undefined;
-  };
+  const findQueue = async (key: string): Promise<Owned | undefined> =>
+    (await queues.getOrInsertComputed(key, () => tasks.hasOrderKey(id, key))) ? {} : undefined;
   const withStored = async (spec: Spec): Promise<Spec> => {
     const { capability, unique, order_key } = spec;
     const findHolder = async (key: string): Promise<Owned | undefined> => {

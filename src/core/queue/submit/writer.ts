@@ -4,19 +4,30 @@
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { splitTaskId } from '../../../base/names.js';
 import { PRIORITIES } from '../../../base/priority.js';
+import { storeFull } from '../../../base/redis/memory.js';
 import type { RootTerms, TaskMessage, TaskSpec } from '../../tasks/contract.js';
 import type { QueueCommandsDeps } from '../deps.js';
 import { cancelledText } from '../graph/cancellation/rules.js';
 import type { TreeCanceller } from '../graph/cancellation/sweep.js';
-import { policies } from '../policy.js';
+import { policies, refusalError } from '../policy.js';
 import type { SubmittedWith } from '../task/backup.js';
-import { TooManyDescendants, TreeCancelled } from '../task/errors.js';
+import { OrderKeyFull, TooManyDescendants, TreeCancelled } from '../task/errors.js';
 import type { Origin } from '../task/origin.js';
 import { FROM_MESSAGE } from '../task/rules/from-message.js';
 import type { SettleAnswer } from '../task/store-types.js';
-import type { NewTask, SubmitAnswer, SubmitContext } from './store.js';
+import { MAX_PER_ORDER_KEY } from './rules/order.js';
+import type { NewTask, SubmitAnswer, SubmitContext, SubmitRunAnswer } from './store.js';
 import { findOwner } from './tenant-keys.js';
 import { isForeign, nameTaken, type Owned, ownedBy, requireOwn } from './tenant-names.js';
+import type { Entrance } from './watermark.js';
+
+const REJECTIONS = ['refused', 'full', 'order_full', 'too_many', 'tree_cancelled'] as const;
+
+/** An answer of the store that fails every kind of submission. */
+export type Rejection = Extract<SubmitAnswer | SubmitRunAnswer, { outcome: (typeof REJECTIONS)[number] }>;
+
+export const isRejection = (answer: SubmitAnswer | SubmitRunAnswer): answer is Rejection =>
+  REJECTIONS.some((outcome) => outcome === answer.outcome);
 
 /** A subset of QueueCommands. */
 export interface SubmitCommands {
@@ -162,12 +173,25 @@ export class TaskWriter {
     requireOwn('unique key', (JSON.parse(task.body) as TaskMessage).unique!.key, found, task);
   }
 
-  async treeCancelled({ root = '', parent = '' }: Origin, top: string): Promise<Error> {
-    await this.commands.trees.cancelRefused(root, parent);
-    return TreeCancelled(parent, cancelledText({ top }));
-  }
-
-  tooMany({ root = '' }: Origin): Error {
-    return TooManyDescendants(root, this.deps.limits.maxDescendants);
+  /** `task`: a standalone task, or the first of a run. */
+  async errorOf(
+    answer: Rejection,
+    { root = '', parent = '' }: Origin,
+    task: NewTask,
+    entrance?: Entrance,
+  ): Promise<Error> {
+    switch (answer.outcome) {
+      case 'refused':
+        return refusalError(answer);
+      case 'full':
+        return entrance?.refusal ?? storeFull(answer.memory);
+      case 'order_full':
+        return OrderKeyFull('key' in answer ? answer.key : task.orderKey!, MAX_PER_ORDER_KEY);
+      case 'too_many':
+        return TooManyDescendants(root, this.deps.limits.maxDescendants);
+      case 'tree_cancelled':
+        await this.commands.trees.cancelRefused(root, parent);
+        return TreeCancelled(parent, cancelledText({ top: answer.top }));
+    }
   }
 }
