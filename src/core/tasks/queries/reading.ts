@@ -1,7 +1,8 @@
 // Reads tasks in bulk, with or without their potentially large bodies and outcomes.
 import type { ChainableCommander, Redis } from 'ioredis';
 import { inBatches } from '../../../base/in-batches.js';
-import { readHash } from '../../../base/redis/fields.js';
+import { PRIORITY_CLASSES } from '../../../base/priority.js';
+import { readHash, type Values } from '../../../base/redis/fields.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
 import type { CoreKeys } from '../../catalog.js';
 import { TASK } from '../../policies/keys.js';
@@ -9,7 +10,6 @@ import type { RunningAttempt } from '../../queue/attempt/store.js';
 import type { Task } from '../contract.js';
 import { toDependency, toRunningAttempt, toTask } from './records.js';
 
-const CLASSES = [0, 1, 2, 3] as const;
 const readOutlines = loadScript('core/tasks/queries', 'read-outlines');
 
 type OutlineRow = [
@@ -97,7 +97,7 @@ export class TaskReader {
     for (const id of ids) {
       ask(pipeline.hgetall(this.#keys.task(id)), id);
       pipeline.srandmember(this.#keys.open(id), 100).lrange(this.#keys.after(id), 0, 999).zscore(this.#keys.timers, id);
-      for (const priority of CLASSES) pipeline.zscore(this.#keys.ready(priority), id);
+      for (const priority of PRIORITY_CLASSES) pipeline.zscore(this.#keys.ready(priority), id);
     }
     const stored = await replies(pipeline);
     return ids.flatMap((id, n) => {
@@ -120,4 +120,17 @@ export async function replies(pipeline: ChainableCommander): Promise<unknown[]> 
     if (error !== null) throw error;
     return reply;
   });
+}
+
+export type FieldName = keyof typeof TASK;
+
+export const storedNames = (names: readonly FieldName[]): string[] => names.map((name) => TASK[name].stored);
+
+export function fieldsOf(names: readonly FieldName[], values: readonly unknown[]): Values<typeof TASK> {
+  const fields: Record<string, unknown> = {};
+  for (let n = 0; n < names.length; n++) {
+    const value = values[n];
+    if (typeof value === 'string') fields[names[n]!] = TASK[names[n]!].read(value);
+  }
+  return fields;
 }

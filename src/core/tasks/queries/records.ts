@@ -19,10 +19,12 @@ import type { FailureRule, Labels, PastAttempt, Run, Task, TaskOutcome, TaskStat
 import type { ListedRun, PageFilter, RunFilter } from './store.js';
 
 type TaskFields = Values<typeof TASK>;
+type StoredAttempt = PastAttemptTimes & Pick<PastAttempt, 'agent' | 'error'>;
 
 const RULES: Record<string, FailureRule> = { f: 'fail', s: 'skip', c: 'continue' };
 
-const iso = (ms: number | undefined): string | undefined => (ms === undefined ? undefined : new Date(ms).toISOString());
+export const iso = (ms: number | undefined): string | undefined =>
+  ms === undefined ? undefined : new Date(ms).toISOString();
 
 /** All stored data of one task. */
 export interface StoredTask {
@@ -214,13 +216,7 @@ export function toDependency(entry: string): Task['after'][number] {
 
 /** Reads a past attempt as the scripts store it. */
 export function toPastAttempt(text: string): PastAttempt {
-  const { attempt, agent, began, at, error } = JSON.parse(text) as {
-    attempt: number;
-    agent: string;
-    began?: number;
-    at: number;
-    error: PastAttempt['error'];
-  };
+  const { attempt, agent, began, at, error } = JSON.parse(text) as StoredAttempt;
   const started = began === undefined ? {} : { started_at: new Date(began).toISOString() };
   return { attempt, agent, ...started, ended_at: new Date(at).toISOString(), error };
 }

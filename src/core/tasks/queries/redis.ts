@@ -1,9 +1,10 @@
 // The read-only methods of the Redis TaskStore.
 
 import { countOf } from '../../../base/counts.js';
+import { cursorPages } from '../../../base/cursor-pages.js';
 import { inBatches } from '../../../base/in-batches.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
-import type { PriorityClass } from '../../../base/priority.js';
+import { PRIORITY_CLASSES, type PriorityClass } from '../../../base/priority.js';
 import { readHash } from '../../../base/redis/fields.js';
 import { batchedOn } from '../../../base/redis/in-process.js';
 import { scanHash } from '../../../base/redis/scan-members.js';
@@ -23,10 +24,11 @@ import type { Task, TaskOutcome, TaskState } from '../contract.js';
 import { answerKeysIn, QUESTION } from '../rules/approvals.js';
 import { readApprovals } from './approvals.js';
 import { indexedTenant, runPages, taskPages } from './pages.js';
-import { type Outline, replies, TaskReader } from './reading.js';
+import { type FieldName, fieldsOf, type Outline, replies, storedNames, TaskReader } from './reading.js';
 import {
   hasText,
   isAlone,
+  iso,
   isWantedRun,
   isWantedTask,
   latestDeath,
@@ -52,7 +54,6 @@ import { findTreeTasks, readTree, runsInTree } from './tree.js';
 
 type Hash = Readonly<Record<string, string>>;
 
-const CLASSES = [0, 1, 2, 3] as const;
 /**
  * The maximum number of non-matching tasks or runs that one `page` or `runs` call reads. The caller can continue from
  * the cursor.
@@ -74,6 +75,18 @@ const MAX_PAGE = 250;
 const MAX_INDEXED = 5000;
 /** The maximum number of effect keys that answerKeys() reads. */
 const MAX_EFFECT_KEYS = 5000;
+/** The fields from which a standalone task is listed as a run. */
+const LISTED: FieldName[] = [
+  'state',
+  'capability',
+  'submitted_at',
+  'finished_at',
+  'parent',
+  'labels',
+  'budgeted',
+  'tenant',
+];
+const SEARCHED: FieldName[] = ['capability', 'state', 'error', 'step', 'labels', 'tool_errors', 'source_id'];
 
 export function taskQueries(connection: TaskConnection) {
   const { redis, keys, storeTime } = connection;
@@ -98,16 +111,7 @@ export function taskQueries(connection: TaskConnection) {
 
   async function readRuns(places: readonly RunCursor[]): Promise<(ListedRun & { readonly place: RunCursor })[]> {
     const pipeline = redis.pipeline();
-    const names = [
-      TASK.state,
-      TASK.capability,
-      TASK.submitted_at,
-      TASK.finished_at,
-      TASK.parent,
-      TASK.labels,
-      TASK.budgeted,
-      TASK.tenant,
-    ].map((field) => field.stored);
+    const names = storedNames(LISTED);
     for (const { run } of places) pipeline.hgetall(keys.run(run)).hmget(keys.task(run), ...names);
     const stored = await replies(pipeline);
     const runs = places.map((_, i) => readHash(RUN, stored[2 * i] as Hash));
@@ -118,22 +122,18 @@ export function taskQueries(connection: TaskConnection) {
       const run = runs[i]!;
       if (run.state !== undefined)
         return [{ place, run: toRun(place.run, run), ...sharedTenant([tenants.get(place.run)]) }];
-      const [status, capability, submitted, finished, parent, labels, budgeted, tenant] = stored[2 * i + 1] as (
-        | string
-        | null
-      )[];
-      if (typeof status !== 'string') return [];
-      const time = (ms: string | null | undefined) => (ms == null ? undefined : new Date(Number(ms)).toISOString());
-      const task = {
+      const task = fieldsOf(LISTED, stored[2 * i + 1] as unknown[]);
+      if (task.state === undefined) return [];
+      const own = runOfOne({
         id: place.run,
-        status: status as TaskState,
-        submitted_at: time(submitted)!,
-        parent: parent ?? undefined,
-        labels: labels == null ? undefined : JSON.parse(labels),
-        budgeted: budgeted === '1',
-      };
-      const own = runOfOne({ ...task, finished_at: time(finished) });
-      return [{ place, run: own, capability: capability!, ...sharedTenant([tenant ?? undefined]) }];
+        status: task.state as TaskState,
+        submitted_at: iso(task.submitted_at)!,
+        finished_at: iso(task.finished_at),
+        parent: task.parent,
+        labels: task.labels as Task['labels'],
+        budgeted: task.budgeted,
+      });
+      return [{ place, run: own, capability: task.capability!, ...sharedTenant([task.tenant]) }];
     });
   }
 
@@ -192,40 +192,22 @@ export function taskQueries(connection: TaskConnection) {
 
   /** Keeps the tasks with a searched string that contains `text`. */
   async function withText(ids: readonly string[], text: string): Promise<readonly string[]> {
-    const fields = [
-      TASK.capability,
-      TASK.state,
-      TASK.error,
-      TASK.step,
-      TASK.labels,
-      TASK.tool_errors,
-      TASK.source_id,
-    ].map((field) => field.stored);
+    const fields = storedNames(SEARCHED);
     const pipeline = redis.pipeline();
     for (const id of ids) pipeline.hmget(keys.task(id), ...fields);
-    const stored = (await replies(pipeline)) as (string | null)[][];
+    const stored = ((await replies(pipeline)) as unknown[][]).map((values) => fieldsOf(SEARCHED, values));
     // The outcome of a completed task has no error, and may be large.
-    const failed = ids.filter((_, i) => stored[i]![1] === 'dead' || stored[i]![1] === 'cancelled');
+    const failed = ids.filter((_, i) => stored[i]!.state === 'dead' || stored[i]!.state === 'cancelled');
     const outcomes = failed.length === 0 ? [] : await redis.mget(failed.map((id) => keys.outcome(id)));
-    const errorOf = new Map(failed.map((id, i) => [id, messageIn(outcomes[i], 'outcome')]));
-    const patterns = ids.filter((_, i) => stored[i]![0] === RUN_PATTERN);
+    const errorOf = new Map(failed.map((id, i) => [id, searchedError(JSON.parse(outcomes[i] ?? '{}').error)]));
+    const patterns = ids.filter((_, i) => stored[i]!.capability === RUN_PATTERN);
     const bodies = patterns.length === 0 ? [] : await redis.mget(patterns.map((id) => keys.body(id)));
     const inputOf = new Map(patterns.map((id, i) => [id, JSON.parse(bodies[i] ?? '{}').parameters]));
     return ids.filter((id, i) => {
-      const [capability, , error, step, labels, toolErrors, sourceId] = stored[i]!;
-      const task = { id, capability: capability ?? '', step: step ?? '', labels: JSON.parse(labels ?? '{}') };
-      return hasText(
-        searchedStrings(
-          {
-            ...task,
-            source_id: sourceId ?? undefined,
-            parameters: inputOf.get(id),
-            ...splitLines(toolErrors ?? undefined),
-          },
-          errorOf.get(id) ?? messageIn(error, 'error'),
-        ),
-        text,
-      );
+      const { capability = '', error, step, labels, tool_errors, source_id } = stored[i]!;
+      const task = { id, capability, step, source_id, labels: labels as Task['labels'], parameters: inputOf.get(id) };
+      const strings = searchedStrings({ ...task, ...splitLines(tool_errors) }, errorOf.get(id) ?? searchedError(error));
+      return hasText(strings, text);
     });
   }
 
@@ -253,7 +235,7 @@ export function taskQueries(connection: TaskConnection) {
   }
 
   function sortedIndexesOf(filter: TaskFilter): string[] | undefined {
-    if (hasOnly(filter, 'ready', 'dispatched')) return CLASSES.map((priority) => keys.ready(priority));
+    if (hasOnly(filter, 'ready', 'dispatched')) return PRIORITY_CLASSES.map((priority) => keys.ready(priority));
     if (hasOnly(filter, 'scheduled', 'retrying')) return [keys.timers];
     return hasOnly(filter, 'suspended') ? [keys.suspended] : undefined;
   }
@@ -380,8 +362,7 @@ export function taskQueries(connection: TaskConnection) {
         const key = keys.burying;
         if (among === undefined) return redis.zrange(key, 0, '-1');
         const left: string[] = [];
-        for (let from = 0; from < among.length; from += PAGE) {
-          const some = among.slice(from, from + PAGE);
+        for (const some of pages(among)) {
           const scores = await redis.zmscore(key, ...some);
           left.push(...some.filter((_, i) => scores[i] !== null));
         }
@@ -508,7 +489,7 @@ export function taskQueries(connection: TaskConnection) {
     readyTasks(limit) {
       return query('readyTasks', async () => {
         const found: QueuedTask[] = [];
-        for (const priority of CLASSES) {
+        for (const priority of PRIORITY_CLASSES) {
           if (found.length >= limit) break;
           const until = String(limit - found.length - 1);
           const entries = await redis.zrange(keys.ready(priority), 0, until, 'WITHSCORES');
@@ -562,7 +543,7 @@ export function taskQueries(connection: TaskConnection) {
       return query('counts', async () => {
         const instances = await redis.zrange(keys.instances, 0, '-1');
         const pipeline = redis.pipeline().zcard(keys.timers);
-        for (const priority of CLASSES) pipeline.zcard(keys.ready(priority));
+        for (const priority of PRIORITY_CLASSES) pipeline.zcard(keys.ready(priority));
         for (const instance of instances) pipeline.scard(keys.held(instance));
         const [timers, p0, p1, p2, p3, ...held] = (await replies(pipeline)) as number[];
         return { ready: [p0!, p1!, p2!, p3!], timers: timers!, running: held.reduce((sum, count) => sum + count, 0) };
@@ -573,19 +554,15 @@ export function taskQueries(connection: TaskConnection) {
       return query('underway', async () => {
         const types = new Map<string, string>();
         // Scan in pages, so that 100,000 runs do not block Redis.
-        let cursor = '0';
-        do {
-          const [next, entries] = await redis.hscan(keys.underway, cursor, 'COUNT', 1000);
-          cursor = next;
+        for await (const entries of cursorPages((cursor) => redis.hscan(keys.underway, cursor, 'COUNT', 1000))) {
           const runs = entries.filter((_, i) => i % 2 === 0);
-          if (runs.length === 0) continue;
           // Processes of the previous version do not remove ended runs from this hash.
           const [over, known] = await Promise.all(
             [keys.retention, keys.runs].map((index) => redis.zmscore(index, runs)),
           );
           for (const [i, run] of runs.entries())
             if (over![i] === null && known![i] !== null) types.set(run, entries[2 * i + 1]!);
-        } while (cursor !== '0');
+        }
         return countOf(types.values());
       });
     },
@@ -637,10 +614,3 @@ function isWanted(task: Task, { states, capability }: TaskFilter): boolean {
 }
 
 const pages = <T>(all: readonly T[], size = PAGE) => inBatches(all, size);
-
-/** Extracts the error message from a stored error or outcome. */
-function messageIn(json: string | null | undefined, what: 'error' | 'outcome'): string {
-  if (typeof json !== 'string') return '';
-  const stored = JSON.parse(json);
-  return searchedError(what === 'outcome' ? stored.error : stored);
-}

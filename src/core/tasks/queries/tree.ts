@@ -5,10 +5,11 @@ import { inBatches } from '../../../base/in-batches.js';
 import type { Values } from '../../../base/redis/fields.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
 import type { CoreKeys } from '../../catalog.js';
-import { TASK } from '../../policies/keys.js';
+import type { TASK } from '../../policies/keys.js';
 import { rootOfTask } from '../../queue/task/lineage.js';
 import type { PastAttemptTimes, TreePage, TreeQuery, TreeTask } from '../../queue/task/lookup.js';
 import { taskPages } from './pages.js';
+import { type FieldName, fieldsOf, storedNames } from './reading.js';
 import { toTreeDetails, toTreeTask } from './records.js';
 
 const FOLDER = 'core/tasks/queries';
@@ -18,10 +19,8 @@ const BATCH = 250;
 /** The scripts for this many tasks are pipelined, so that Redis runs one while the previous reply is parsed. */
 const MAX_JOINED = 2500;
 
-type Name = keyof typeof TASK;
-
 /** read-details.lua expects the first two. */
-const FIELDS: readonly Name[] = [
+const FIELDS: readonly FieldName[] = [
   'state',
   'attempt',
   'capability',
@@ -39,7 +38,7 @@ const FIELDS: readonly Name[] = [
   'tenant',
 ];
 
-const DETAILED_FIELDS: readonly Name[] = [
+const DETAILED_FIELDS: readonly FieldName[] = [
   ...FIELDS,
   'ready_at',
   'suspended_at',
@@ -51,8 +50,6 @@ const DETAILED_FIELDS: readonly Name[] = [
   'failed_attempts',
   'lost_attempts',
 ];
-
-const storedNames = (names: readonly Name[]): string => names.map((name) => TASK[name].stored).join(' ');
 
 /** A task and its root. undefined: it was deleted. */
 type Read = { readonly task: TreeTask; readonly root: string } | undefined;
@@ -104,7 +101,7 @@ async function readInBatches(
 type FieldValues = (string | false)[];
 
 async function readFields(redis: Redis, keys: CoreKeys, ids: readonly string[]): Promise<Read[]> {
-  const reply = await runScript(redis, readFieldsScript, [keys.prefix, '', 0, storedNames(FIELDS), ...ids]);
+  const reply = await runScript(redis, readFieldsScript, [keys.prefix, '', 0, storedNames(FIELDS).join(' '), ...ids]);
   return (JSON.parse(reply as string) as FieldValues[]).map((values, i) => toRead(ids[i]!, fieldsOf(FIELDS, values)));
 }
 
@@ -112,7 +109,8 @@ async function readFields(redis: Redis, keys: CoreKeys, ids: readonly string[]):
 type DetailsReply = [values: FieldValues, after: string, past: string, outcome: string | false, error: string | false];
 
 async function readDetails(redis: Redis, keys: CoreKeys, ids: readonly string[]): Promise<Read[]> {
-  const reply = await runScript(redis, readDetailsScript, [keys.prefix, '', 0, storedNames(DETAILED_FIELDS), ...ids]);
+  const names = storedNames(DETAILED_FIELDS).join(' ');
+  const reply = await runScript(redis, readDetailsScript, [keys.prefix, '', 0, names, ...ids]);
   return (JSON.parse(reply as string) as DetailsReply[]).map(([values, after, past, outcome, error], i) => {
     const fields = fieldsOf(DETAILED_FIELDS, values);
     const details = toTreeDetails(
@@ -127,15 +125,6 @@ async function readDetails(redis: Redis, keys: CoreKeys, ids: readonly string[])
     if (read !== undefined) Object.assign(read.task, { details });
     return read;
   });
-}
-
-function fieldsOf(names: readonly Name[], values: FieldValues): Values<typeof TASK> {
-  const fields: Record<string, unknown> = {};
-  for (let n = 0; n < names.length; n++) {
-    const value = values[n];
-    if (typeof value === 'string') fields[names[n]!] = TASK[names[n]!].read(value);
-  }
-  return fields;
 }
 
 const toRead = (id: string, fields: Values<typeof TASK>): Read =>
