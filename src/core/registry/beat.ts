@@ -1,7 +1,7 @@
 // Renews a lease. A separate file, because the heartbeat thread loads nothing else from the registry.
 import type { Redis } from 'ioredis';
 import { loadScript, runScript } from '../../base/redis/script.js';
-import type { InstanceBeat } from './store.js';
+import type { BeatOutcome } from './store.js';
 
 const script = loadScript('core/registry', 'beat');
 
@@ -17,12 +17,7 @@ export async function beat(
   prefix: string,
   { instance, leaseMs, stalledMs }: Renewal,
   nowMs?: number,
-): Promise<InstanceBeat['outcome']> {
-  return (await runScript(redis, script, [
-    prefix,
-    nowMs ?? '',
-    instance,
-    leaseMs,
-    stalledMs ?? '',
-  ])) as InstanceBeat['outcome'];
+): Promise<BeatOutcome> {
+  const args = [prefix, nowMs ?? '', instance, leaseMs, stalledMs ?? ''];
+  return (await runScript(redis, script, args)) as BeatOutcome;
 }

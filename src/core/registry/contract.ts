@@ -167,6 +167,9 @@ export const agentRecord = z.looseObject({
 });
 export type AgentRecord = z.infer<typeof agentRecord>;
 
+export const offers = ({ capabilities }: AgentRecord, capability: string): boolean =>
+  capabilities.some(({ name }) => name === capability);
+
 /** The number of occupied slots. An agent may have more tasks, some of which are waiting for a slot. */
 export const busySlots = ({ in_flight, capacity }: AgentRecord): number => Math.min(in_flight, capacity);
 

@@ -1,10 +1,12 @@
 // The AgentStore on Redis: agents, their load, and expired leases. Each method calls a script in this folder.
 
 import type { Redis } from 'ioredis';
+import { inBatches } from '../../base/in-batches.js';
 import { isAlive, keepsStoreConnection } from '../../base/instances.js';
 import type { NameRange } from '../../base/name-range.js';
 import { Channels } from '../../base/redis/channels.js';
 import { type Command, serverTime, writeAll } from '../../base/redis/commands.js';
+import { pairs } from '../../base/redis/fields.js';
 import { batchedOn } from '../../base/redis/in-process.js';
 import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
@@ -19,11 +21,12 @@ import { type CachedRecord, openBreakers, type StoredRecord, upToDate } from './
 import { ProcessWatch } from './process-watch.js';
 import {
   type AgentStore,
-  type InstanceBeat,
+  type BeatOutcome,
   KEEP_LEFT_MS,
   type LeftGuard,
   type Pause,
   type RegistryChange,
+  type Reservation,
 } from './store.js';
 
 const script = (name: string) => loadScript('core/registry', name);
@@ -56,8 +59,6 @@ export interface AgentStoreOptions {
   readonly now?: () => number;
 }
 
-type Choice = Awaited<ReturnType<AgentStore['reserve']>>;
-
 export class RedisAgentStore implements AgentStore {
   readonly reserve: AgentStore['reserve'];
   readonly #redis: Redis;
@@ -78,7 +79,7 @@ export class RedisAgentStore implements AgentStore {
     this.#clock = options.clock ?? systemClock;
     this.#random = options.random ?? systemRandom;
     this.#now = options.now;
-    const reserve = batchedOn<Parameters<AgentStore['reserve']>, Choice>(redis, TASKS_PER_RESERVE, (items) =>
+    const reserve = batchedOn<Parameters<AgentStore['reserve']>, Reservation>(redis, TASKS_PER_RESERVE, (items) =>
       this.#reserveBatch(items),
     );
     this.reserve = (...request) => reserve(request);
@@ -86,8 +87,7 @@ export class RedisAgentStore implements AgentStore {
   }
 
   #run(name: keyof typeof scripts, args: readonly Argument[]): Promise<Reply> {
-    const now = this.#now === undefined ? '' : this.#now();
-    return runScript(this.#redis, scripts[name], [this.#keys.prefix, now, ...args]);
+    return runScript(this.#redis, scripts[name], [this.#keys.prefix, this.#now?.() ?? '', ...args]);
   }
 
   async join(card: AgentCard, instance: string, kind: AgentRecord['kind'], leaseMs: number): Promise<AgentRecord> {
@@ -147,7 +147,7 @@ export class RedisAgentStore implements AgentStore {
     });
   }
 
-  beat(instance: string, leaseMs: number, stalledMs?: number): Promise<InstanceBeat['outcome']> {
+  beat(instance: string, leaseMs: number, stalledMs?: number): Promise<BeatOutcome> {
     return beat(this.#redis, this.#keys.prefix, { instance, leaseMs, stalledMs }, this.#now?.());
   }
 
@@ -164,36 +164,33 @@ export class RedisAgentStore implements AgentStore {
     await this.#run('forget', [instance]);
   }
 
-  async #reserveBatch(items: readonly Parameters<AgentStore['reserve']>[]): Promise<Choice[]> {
+  async #reserveBatch(items: readonly Parameters<AgentStore['reserve']>[]): Promise<Reservation[]> {
     // The first argument is the retention period of a task script, which this one does not use.
     const args: Argument[] = ['', Math.floor(this.#random() * 2 ** 31)];
     for (const [capability, taskId, isLost] of items) args.push(capability, taskId, isLost ? 1 : 0);
     const replies = (await this.#run('reserve', args)) as [string, string][];
-    return replies.map(([outcome, what]) => {
-      if (outcome === 'none') return { none: what } as Choice;
-      return { agent: what };
-    });
+    return replies.map(([outcome, what]) => (outcome === 'none' ? ({ none: what } as Reservation) : { agent: what }));
   }
 
   async silent(afterLossMs = 0): ReturnType<AgentStore['silent']> {
     const keys = this.#keys;
     const now = await this.#time();
-    const leases = await this.#call(() => this.#redis.zrangebyscore(keys.instances, `(${now}`, '+inf', 'WITHSCORES'));
-    const live: { instance: string; subscribers: number; lease: string }[] = [];
-    for (let i = 0; i < leases.length; i += 2) {
-      if (keepsStoreConnection(leases[i]!)) live.push({ instance: leases[i]!, subscribers: 0, lease: leases[i + 1]! });
-    }
-    for (let from = 0; from < live.length; from += CHANNELS_PER_CALL) {
-      const some = live.slice(from, from + CHANNELS_PER_CALL);
+    const leases = await withStoreErrors(() =>
+      this.#redis.zrangebyscore(keys.instances, `(${now}`, '+inf', 'WITHSCORES'),
+    );
+    const live = [...pairs(leases)]
+      .filter(([instance]) => keepsStoreConnection(instance))
+      .map(([instance, lease]) => ({ instance, subscribers: 0, lease }));
+    for (const some of inBatches(live, CHANNELS_PER_CALL)) {
       const channels = some.map(({ instance }) => keys.instanceChannel(instance));
-      const counts = (await this.#call(() => this.#redis.call('PUBSUB', 'NUMSUB', ...channels))) as (string | number)[];
+      const counts = (await withStoreErrors(() => this.#redis.call('PUBSUB', 'NUMSUB', ...channels))) as unknown[];
       some.forEach((entry, i) => {
         entry.subscribers = Number(counts[2 * i + 1]);
       });
     }
     const gone = this.#processes.poll(live, this.#clock.monotonic());
-    const pairs = live.filter(({ instance }) => gone.has(instance)).flatMap(({ instance, lease }) => [instance, lease]);
-    const replies = (await this.#run('silent', [afterLossMs, ...pairs])) as [
+    const dead = live.filter(({ instance }) => gone.has(instance)).flatMap(({ instance, lease }) => [instance, lease]);
+    const replies = (await this.#run('silent', [afterLossMs, ...dead])) as [
       string,
       string,
       'lease_expired' | 'agent_gone',
@@ -210,21 +207,18 @@ export class RedisAgentStore implements AgentStore {
 
   async managers(): Promise<readonly string[]> {
     const now = await this.#time();
-    const alive = await this.#call(() => this.#redis.zrangebyscore(this.#keys.instances, `(${now}`, '+inf'));
+    const alive = await withStoreErrors(() => this.#redis.zrangebyscore(this.#keys.instances, `(${now}`, '+inf'));
     return alive.filter((instance) => MANAGER.test(instance));
   }
 
   async needQueues(capabilities: readonly string[], max?: number): ReturnType<AgentStore['needQueues']> {
     const reply = (await this.#run('needQueues', [max ?? '', ...capabilities])) as string[];
-    return Array.from({ length: reply.length / 2 }, (_, i) => ({
-      capability: reply[2 * i]!,
-      why: reply[2 * i + 1] as 'removing' | 'too_many',
-    }));
+    return Array.from(pairs(reply), ([capability, why]) => ({ capability, why: why as 'removing' | 'too_many' }));
   }
 
   async announceQueues(...[capabilities, priority]: Parameters<AgentStore['announceQueues']>): Promise<void> {
     const change: RegistryChange = { kind: 'queues', capabilities, ...(priority !== undefined && { priority }) };
-    await this.#call(() => this.#redis.publish(this.#keys.registryChannel, JSON.stringify(change)));
+    await withStoreErrors(() => this.#redis.publish(this.#keys.registryChannel, JSON.stringify(change)));
   }
 
   async hasQueues(capability: string): Promise<boolean> {
@@ -250,7 +244,7 @@ export class RedisAgentStore implements AgentStore {
 
   async all({ after = '', limit }: NameRange = {}): Promise<readonly AgentRecord[]> {
     const keys = this.#keys;
-    const [now, json, leases, health, draining, open, stalled] = await this.#call(() =>
+    const [now, json, leases, health, draining, open, stalled] = await withStoreErrors(() =>
       Promise.all([
         this.#time(),
         this.#redis.hgetall(keys.agents),
@@ -261,8 +255,7 @@ export class RedisAgentStore implements AgentStore {
         this.#redis.hgetall(keys.stalled),
       ]),
     );
-    const ends = new Map<string, number>();
-    for (let i = 0; i < leases.length; i += 2) ends.set(leases[i]!, Number(leases[i + 1]));
+    const ends = new Map(Array.from(pairs(leases), ([instance, end]) => [instance, Number(end)]));
     const drained = new Set(draining);
     const broken = openBreakers(open);
     const first = new Set(
@@ -273,8 +266,7 @@ export class RedisAgentStore implements AgentStore {
     );
     const known = this.#parse(json).filter(({ stored }) => first.has(stored.agent_id));
     const records: AgentRecord[] = [];
-    for (let from = 0; from < known.length; from += AGENTS_PER_CALL) {
-      const some = known.slice(from, from + AGENTS_PER_CALL);
+    for (const some of inBatches(known, AGENTS_PER_CALL)) {
       const args = some.flatMap(({ stored }) => [stored.agent_id, stored.instance]);
       const loads = (await this.#run('load', args)) as (string | number)[];
       some.forEach((agent, i) => {
@@ -323,7 +315,7 @@ export class RedisAgentStore implements AgentStore {
     const keys = this.#keys;
     const change: RegistryChange = { kind: paused ? 'paused' : 'resumed', capability };
     const since = await this.#time();
-    const isKnown = paused && (await this.#call(() => this.#redis.sismember(keys.paused, capability))) === 1;
+    const isKnown = paused && (await withStoreErrors(() => this.#redis.sismember(keys.paused, capability))) === 1;
     const commands: Command[] = paused
       ? [['SADD', keys.paused, capability]]
       : [
@@ -339,11 +331,11 @@ export class RedisAgentStore implements AgentStore {
   }
 
   paused(): Promise<readonly string[]> {
-    return this.#call(() => this.#redis.smembers(this.#keys.paused));
+    return withStoreErrors(() => this.#redis.smembers(this.#keys.paused));
   }
 
   async pauses(): Promise<ReadonlyMap<string, Pause>> {
-    const [paused, known] = await this.#call(() =>
+    const [paused, known] = await withStoreErrors(() =>
       Promise.all([this.#redis.smembers(this.#keys.paused), this.#redis.hgetall(this.#keys.pauses)]),
     );
     return new Map(paused.map((capability) => [capability, JSON.parse(known[capability] ?? '{}') as Pause]));
@@ -354,10 +346,6 @@ export class RedisAgentStore implements AgentStore {
   }
 
   async #time(): Promise<number> {
-    return this.#now?.() ?? this.#call(() => serverTime(this.#redis));
-  }
-
-  #call<T>(commands: () => Promise<T>): Promise<T> {
-    return withStoreErrors(commands);
+    return this.#now?.() ?? withStoreErrors(() => serverTime(this.#redis));
   }
 }

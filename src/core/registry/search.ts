@@ -55,7 +55,7 @@ function overlapOf(
   tags: readonly string[],
   words: readonly string[],
 ): number | undefined {
-  const index = indexOf(agent.capabilities);
+  const index = indexes.getOrInsertComputed(agent.capabilities, indexOf);
   const parts: number[] = [];
   if (capabilities.length > 0) {
     if (!capabilities.every((name) => index.names.has(name))) return undefined;
@@ -92,15 +92,11 @@ interface Index {
 const indexes = new WeakMap<AgentRecord['capabilities'], Index>();
 
 function indexOf(capabilities: AgentRecord['capabilities']): Index {
-  const known = indexes.get(capabilities);
-  if (known !== undefined) return known;
   const names = new Set(capabilities.map((capability) => capability.name));
   const tags = new Set(capabilities.flatMap((capability) => capability.tags));
   const lines = (texts: Iterable<string>): string => [...texts].join('\n').toLowerCase();
   const text = lines(capabilities.map((capability) => capability.description));
-  const index = { names, tags, namesText: lines(names), tagsText: lines(tags), text };
-  indexes.set(capabilities, index);
-  return index;
+  return { names, tags, namesText: lines(names), tagsText: lines(tags), text };
 }
 
 /** 'Code  Review' is two words, and both must be found. */

@@ -74,7 +74,7 @@ function isJsonSchema(parameters: JsonSchema): boolean {
   if (fields.length === 0 || fields.some(([field, value]) => isKeyword(field, value))) return true;
   if (fields.some(([field, value]) => !AMBIGUOUS.has(field) && isType(value))) return false;
   return fields.some(([field, value]) =>
-    field === 'type' ? SCHEMA_TYPES.has(value) : AMBIGUOUS.has(field) && isText(value) && !isType(value),
+    field === 'type' ? SCHEMA_TYPES.has(value) : AMBIGUOUS.has(field) && typeof value === 'string' && !isType(value),
   );
 }
 
@@ -83,14 +83,10 @@ const isType = (value: unknown): boolean =>
   (shortType(value) ?? (/[[|]/.test(String(value)) ? pythonType(value) : undefined)) !== undefined;
 
 function isKeyword(field: string, value: unknown): boolean {
-  if (isText(value)) return field.startsWith('$') && shortType(value) === undefined;
+  if (typeof value === 'string') return field.startsWith('$') && shortType(value) === undefined;
   if (OBJECT_KEYWORDS.has(field) && isRecord(value)) return true;
   if (LIST_KEYWORDS.has(field) && Array.isArray(value)) return true;
   return field === 'additionalProperties' && typeof value === 'boolean';
-}
-
-function isText(value: unknown): value is string {
-  return typeof value === 'string';
 }
 
 function shortType(value: unknown): { schema: JsonSchema; optional: boolean } | undefined {
@@ -101,7 +97,7 @@ function shortType(value: unknown): { schema: JsonSchema; optional: boolean } | 
 }
 
 function pythonType(value: unknown): ReturnType<typeof shortType> {
-  if (!isText(value)) return undefined;
+  if (typeof value !== 'string') return undefined;
   const found = annotationSchema(value.replace(/\?$/, ''), (name) => shortType(name)?.schema);
   return found && { schema: found.schema, optional: found.isNullable || value.endsWith('?') };
 }

@@ -24,11 +24,8 @@ export type RegistryChange =
   /** The breaker of one of an agent's capabilities opened or closed. */
   | { readonly kind: 'breaker'; readonly agent_id: string; readonly capability: string; readonly open: boolean };
 
-export interface InstanceBeat {
-  readonly instance: string;
-  /** 'lost': the lease has expired and the tasks were reassigned. The instance must stop them and rejoin. */
-  readonly outcome: 'renewed' | 'lost';
-}
+/** 'lost': the lease has expired and the tasks were reassigned. The instance must stop them and rejoin. */
+export type BeatOutcome = 'renewed' | 'lost';
 
 export interface UnneededQueues {
   /** A capability, or `inbox:` and an agent's id for its inbox. */
@@ -73,7 +70,7 @@ export interface AgentStore {
    * Renews the lease of an instance. Managers and clients have leases too, so that dead ones are found. With `stalledMs`,
    * the time for which its event loop has been blocked, an agent is stalled until a renewal without it.
    */
-  beat(instance: string, leaseMs: number, stalledMs?: number): Promise<InstanceBeat['outcome']>;
+  beat(instance: string, leaseMs: number, stalledMs?: number): Promise<BeatOutcome>;
   all(range?: NameRange): Promise<readonly AgentRecord[]>;
   /** The current record of an agent, or undefined if there is none. If `instance` is registered, its record instead. */
   find(agentId: string, instance?: string): Promise<AgentRecord | undefined>;

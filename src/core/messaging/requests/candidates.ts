@@ -4,7 +4,7 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { similarNames } from '../../../base/validation/closest.js';
 import type { CoreInstance } from '../../instance.js';
 import { agentBreaker } from '../../policies/breakers/rules.js';
-import { type AgentRecord, isProcessOf, isReplica } from '../../registry/contract.js';
+import { type AgentRecord, isProcessOf, isReplica, offers } from '../../registry/contract.js';
 import type { Registry } from '../../registry/registry.js';
 import { candidateOf, isPresumed } from './delivery.js';
 import { NoAgentAvailable } from './errors.js';
@@ -104,8 +104,4 @@ function suggestion(registry: Registry, target: string, action: string): string 
   const isKnown = target === 'any' || targets.has(target);
   const near = isKnown ? (offered.has(action) ? [] : similarNames(action, offered)) : similarNames(target, targets);
   return near.length === 0 ? '' : ` (but ${near.map((name) => `'${name}'`).join(', ')})`;
-}
-
-function offers(agent: AgentRecord, action: string): boolean {
-  return agent.capabilities.some((capability) => capability.name === action);
 }

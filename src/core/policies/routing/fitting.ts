@@ -1,5 +1,5 @@
 // Finds the agents that fit a task from their records, for explanations. rules.ts has the rules that the stores enforce.
-import type { AgentRecord } from '../../registry/contract.js';
+import { type AgentRecord, offers } from '../../registry/contract.js';
 import {
   couldRun,
   type Ranked,
@@ -20,9 +20,6 @@ export interface Requirements {
   /** The release that the task is pinned to. */
   readonly pinnedTo?: string | undefined;
 }
-
-const offers = ({ capabilities }: AgentRecord, capability: string): boolean =>
-  capabilities.some(({ name }) => name === capability);
 
 /** The agents that offer the capability, and that the task may go to. They need not be ready. */
 export function fittingAgents(

@@ -3,7 +3,7 @@
 
 import { writesImpossible } from '../../../base/redis/store-errors.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
-import type { InstanceBeat } from '../../registry/store.js';
+import type { BeatOutcome } from '../../registry/store.js';
 
 /**
  * A failed renewal is retried sooner, since after an outage managers wait only six seconds before they treat agents as
@@ -15,7 +15,7 @@ const AGAIN_MS = 2000;
 export const NOT_RENEWED = 'it expired before it was renewed';
 
 export interface RenewalDeps {
-  readonly beat: () => Promise<InstanceBeat['outcome']>;
+  readonly beat: () => Promise<BeatOutcome>;
   readonly leaseMs: number;
   readonly clock: Pick<Clock, 'after' | 'monotonic'>;
   /** Called when other agents hold, or may hold, the tasks of this lease. */
