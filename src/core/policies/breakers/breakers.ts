@@ -23,7 +23,7 @@ import type {
   Probe,
   ProbeResult,
 } from './redis-store.js';
-import { BreakerReporter, type Fleet } from './reporter.js';
+import { BreakerReporter, type Fleet, type ReportedCircuit } from './reporter.js';
 import { opened, triedIn } from './rules.js';
 
 export type { ProbeOptions };
@@ -63,7 +63,7 @@ export class Breakers {
   readonly held: HeldFailures;
   readonly latest: LatestFailures;
   readonly #deps: BreakersDeps;
-  readonly #circuits = new Map<string, { readonly circuit: Circuit; readonly fleet: Fleet | undefined }>();
+  readonly #circuits = new Map<string, ReportedCircuit>();
   readonly #prober: Prober;
   readonly #reporter: BreakerReporter;
   #starting: Promise<void> | undefined;

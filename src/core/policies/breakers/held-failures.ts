@@ -28,10 +28,9 @@ export class HeldFailures {
 
   /** An attempt of `task` begins a new wait. */
   onWait(breaker: string, task: string): void {
-    const queue: Queue = this.#queues.get(breaker) ?? new Map();
+    const queue = this.#queues.getOrInsertComputed(breaker, () => new Map());
     if (queue.has(task)) return;
     queue.set(task, { cancel: this.#clock.after(MAX_HOLD_MS, () => this.onResult(breaker, task)) });
-    this.#queues.set(breaker, queue);
   }
 
   /** Calls `count` when the attempts that are waiting now have their results. */

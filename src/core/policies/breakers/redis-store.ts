@@ -4,6 +4,7 @@
 // rules.ts; the .lua files in this folder implement them.
 import type { Redis } from 'ioredis';
 import type { ErrorRecord } from '../../../base/errors/record.js';
+import { inBatches } from '../../../base/in-batches.js';
 import type { BreakerRules } from '../../../base/process/config.js';
 import { Channels } from '../../../base/redis/channels.js';
 import { pairs } from '../../../base/redis/fields.js';
@@ -121,19 +122,15 @@ export class BreakerStore {
   }
 
   #run(name: keyof typeof scripts, args: readonly Argument[]): Promise<Reply> {
-    const now = this.#now === undefined ? '' : this.#now();
-    return runScript(this.#redis, scripts[name], [this.#keys.prefix, now, ...args]);
+    return runScript(this.#redis, scripts[name], [this.#keys.prefix, this.#now?.() ?? '', ...args]);
   }
 
   /** Adds the counts to the fleet's windows and opens breakers accordingly. Returns one result per report, in order. */
   async report(reports: readonly BreakerReport[]): Promise<readonly BreakerAnswer[]> {
     const answers: BreakerAnswer[] = [];
-    for (let from = 0; from < reports.length; from += REPORTS_PER_CALL) {
-      const some = reports.slice(from, from + REPORTS_PER_CALL);
+    for (const some of inBatches(reports, REPORTS_PER_CALL)) {
       const replies = (await this.#run('report', some.flatMap(argumentsOf))) as string[];
-      some.forEach(({ name }, i) => {
-        answers.push(answerOf(name, replies.slice(3 * i, 3 * i + 3)));
-      });
+      answers.push(...some.map(({ name }, i) => answerOf(name, replies.slice(3 * i, 3 * i + 3))));
     }
     return answers;
   }

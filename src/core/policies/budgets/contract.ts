@@ -27,10 +27,7 @@ export const budgetFields = {
   }),
   on_budget_spent: onBudgetSpent.optional(),
 } as const;
-export interface BudgetTerms {
-  readonly budget?: Amounts | undefined;
-  readonly on_budget_spent?: OnBudgetSpent | undefined;
-}
+export type BudgetTerms = Readonly<z.infer<z.ZodObject<typeof budgetFields>>>;
 
 export const budget = z.strictObject({
   root: runId.meta({ description: 'The run that owns the budget.' }),

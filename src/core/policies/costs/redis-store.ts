@@ -1,6 +1,7 @@
 // The CostStore on Redis. record-cost.lua writes what it reads.
 import type { Redis } from 'ioredis';
 import { cursorPages } from '../../../base/cursor-pages.js';
+import { inBatches } from '../../../base/in-batches.js';
 import { pairs } from '../../../base/redis/fields.js';
 import { jsonForLua } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
@@ -59,10 +60,8 @@ export class RedisCostStore implements CostStore {
 
   async ofTasks(root: string, tasks: readonly string[]): Promise<ReadonlyMap<string, Amounts>> {
     const costs = new Map<string, Amounts>();
-    for (let from = 0; from < tasks.length; from += PAGE_SIZE) {
-      for (const rows of await this.#rows(root, tasks.slice(from, from + PAGE_SIZE)))
-        costs.set(rows[0]!.task, totalOf(rows));
-    }
+    for (const some of inBatches(tasks, PAGE_SIZE))
+      for (const rows of await this.#rows(root, some)) costs.set(rows[0]!.task, totalOf(rows));
     return costs;
   }
 
@@ -104,8 +103,8 @@ export class RedisCostStore implements CostStore {
     return {
       async covered(dimension, rows) {
         const covered: (Usage | undefined)[] = [];
-        for (let from = 0; from < rows.length; from += PAGE_SIZE) {
-          const fields = rows.slice(from, from + PAGE_SIZE).map((row) => row + dimension);
+        for (const some of inBatches(rows, PAGE_SIZE)) {
+          const fields = some.map((row) => row + dimension);
           const stored = await withStoreErrors(() => redis.hmget(keys.daySplits(day), ...fields));
           covered.push(...stored.map((json) => (json === null ? undefined : toUsage(JSON.parse(json)))));
         }

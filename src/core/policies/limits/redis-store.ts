@@ -2,7 +2,7 @@
 
 import type { ChainableCommander, Redis } from 'ioredis';
 import { loadRange, type NameRange } from '../../../base/name-range.js';
-import type { PriorityClass } from '../../../base/priority.js';
+import { PRIORITY_CLASSES, type PriorityClass } from '../../../base/priority.js';
 import { serverTime } from '../../../base/redis/commands.js';
 import { readHash, type Values } from '../../../base/redis/fields.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
@@ -43,7 +43,6 @@ const scripts = {
 };
 /** The bounds of backlog(): the keys that it checks, the limits that it counts, and the reads that those share. */
 const [MAX_KEYS, MAX_LIMITS, MAX_READS] = [5000, 500, 2000];
-const CLASSES = [0, 1, 2, 3] as const satisfies readonly PriorityClass[];
 
 type Fields = Values<typeof LIMIT>;
 type Stored = Readonly<Record<string, string>>;
@@ -191,7 +190,7 @@ export class LimitStore {
       key,
       inUse: replies.next().value as number,
       lanes: replies.next().value as string[],
-      routes: [...CLASSES.map(String), ...(replies.next().value as string[])],
+      routes: [...PRIORITY_CLASSES.map(String), ...(replies.next().value as string[])],
     }));
     const tenants = await this.#tenantsOf(found);
     const counted = this.#redis.pipeline();

@@ -214,7 +214,7 @@ export class LockKeeper {
     if (waitMs !== undefined && waitMs > 0)
       claim.offs.push(clock.after(waitMs, () => void this.#refuse(claim, 'timeout', waitMs)));
     void this.#request(claim, store);
-    const waited = holder.waitFor?.(lock, held, (why) => this.#refuseDeadlocked(claim, why)) ?? held;
+    const waited = holder.waitFor?.(lock, held, (why) => this.#refuseWith(claim, 'deadlock', why)) ?? held;
     return { ...(await waited), ticket };
   }
 
@@ -290,7 +290,7 @@ export class LockKeeper {
         case 'deadlock':
           return this.#refuseCycle(claim, answer.circle);
         case 'no_lease':
-          if (!claim.request.waits) return this.#end(claim, this.#lost(claim, NO_LEASE));
+          if (!claim.request.waits) return this.#end(claim, lostLock(claim.request.lock, NO_LEASE));
       }
       // Without a lease, the request is repeated after the agent has rejoined, when a poll finds no ticket.
       claim.phase = 'waits';
@@ -360,7 +360,7 @@ export class LockKeeper {
       if (answer?.endsAt !== undefined && claim.phase === 'held') this.#endAt(claim, answer.endsAt);
       if (answer === undefined) this.#lose(claim, 'its TTL expired');
     }
-    if (claim.phase !== 'held') throw claim.abort.signal.reason ?? this.#lost(claim, 'it was released');
+    if (claim.phase !== 'held') throw claim.abort.signal.reason ?? lostLock(claim.request.lock, 'it was released');
   }
 
   async #release(claim: Claim): Promise<void> {
@@ -395,11 +395,15 @@ export class LockKeeper {
   /** Ends a wait, or revokes a held lock, with the given reason. */
   #end(claim: Claim, why: unknown): void {
     if (claim.phase === 'ended') return;
+    this.#fail(claim, why);
+    void this.#releaseTicket(claim.request.ticket);
+  }
+
+  #fail(claim: Claim, why: unknown): void {
     const wasHeld = claim.phase === 'held';
     this.#forget(claim);
     if (wasHeld) claim.abort.abort(why);
     else claim.reject(why);
-    void this.#releaseTicket(claim.request.ticket);
   }
 
   #endAfterHandler(claim: Claim, why: unknown): void {
@@ -413,14 +417,10 @@ export class LockKeeper {
     claim.abort.abort(why);
   }
 
-  #lost({ request }: Claim, why: string): Error {
-    return lostLock(request.lock, why);
-  }
-
   #lose(claim: Claim, why: string): void {
     if (claim.phase !== 'held') return;
     const { lock, task } = claim.request;
-    this.#end(claim, this.#lost(claim, why));
+    this.#end(claim, lostLock(lock, why));
     this.#deps.emitter.emit('lock.lost', { lock, holder: this.#deps.instance, task, why });
   }
 
@@ -430,30 +430,27 @@ export class LockKeeper {
 
   /** Fails a request that does not wait or has timed out. */
   async #refuse(claim: Claim, cause: 'held' | 'timeout', waitMs: number): Promise<void> {
-    const { store, instance, emitter, clock } = this.#deps;
-    const { lock, task } = claim.request;
+    const { store, clock } = this.#deps;
+    const { lock } = claim.request;
     const state = await store.find(lock).catch(() => undefined);
-    // The request was granted or abandoned in the meantime.
-    if (claim.phase === 'held' || claim.phase === 'ended') return;
     const recoveryMs = (claim.recoversAt ?? 0) - this.#aheadMs - clock.monotonic();
-    this.#end(claim, heldError(lock, state, waitMs, recoveryMs));
-    const waited_ms = clock.monotonic() - claim.requestedAt;
-    emitter.emit('lock.refused', { lock, holder: instance, task, cause, waited_ms });
+    this.#refuseWith(claim, cause, heldError(lock, state, waitMs, recoveryMs));
   }
 
   #refuseCycle(claim: Claim, circle: Cycle): void {
     const { lock } = claim.request;
     const details = { lock, circle, retry_after_ms: DEADLOCK_BACKOFF_MS };
-    this.#refuseDeadlocked(claim, Deadlock(lock, describeCycle(circle), { details }));
+    this.#refuseWith(claim, 'deadlock', Deadlock(lock, describeCycle(circle), { details }));
   }
 
-  #refuseDeadlocked(claim: Claim, why: Error): void {
+  #refuseWith(claim: Claim, cause: 'held' | 'timeout' | 'deadlock', why: Error): void {
+    // The request was granted or abandoned in the meantime.
     if (claim.phase === 'held' || claim.phase === 'ended') return;
     const { instance, emitter, clock } = this.#deps;
     const { lock, task } = claim.request;
     this.#end(claim, why);
     const waited_ms = clock.monotonic() - claim.requestedAt;
-    emitter.emit('lock.refused', { lock, holder: instance, task, cause: 'deadlock', waited_ms });
+    emitter.emit('lock.refused', { lock, holder: instance, task, cause, waited_ms });
   }
 
   #onNotice(notice: LockNotice): void {
@@ -475,7 +472,7 @@ export class LockKeeper {
         this.#refuseCycle(claim, notice.circle);
         break;
       case 'cycle':
-        this.#refuseDeadlocked(claim, cycleError(claim.request.lock, notice.cycle));
+        this.#refuseWith(claim, 'deadlock', cycleError(claim.request.lock, notice.cycle));
         break;
       case 'forced':
         this.#lose(claim, forcedBy(notice));
@@ -564,12 +561,7 @@ export class LockKeeper {
   async stop(why: Error): Promise<void> {
     this.#closed = true;
     const tickets = [...this.#claims.keys()];
-    for (const claim of [...this.#claims.values()]) {
-      const wasHeld = claim.phase === 'held';
-      this.#forget(claim);
-      if (wasHeld) claim.abort.abort(why);
-      else claim.reject(why);
-    }
+    for (const claim of [...this.#claims.values()]) this.#fail(claim, why);
     this.#cancelValidity();
     void this.#loop.stop();
     tickets.push(...this.#leftovers);

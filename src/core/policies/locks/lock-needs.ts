@@ -3,21 +3,16 @@
 import { joinTaskId } from '../../../base/names.js';
 import { membersOf } from '../../queue/graph/cancellation/members.js';
 import { rootOfTask } from '../../queue/task/lineage.js';
-import type { TaskStore } from '../../stores.js';
+import type { CoreStores, TaskStore } from '../../stores.js';
 import { isFinal, type Task } from '../../tasks/contract.js';
 import type { LimitStore } from '../limits/redis-store.js';
-import type { LockStore } from './redis-store.js';
 
 /** Further tasks are found when these have ended. */
 const MAX_TASKS = 100;
 const MAX_HOLDERS = 10_000;
 const RUN_TARGET = '#run:';
 
-export interface NeedStores {
-  readonly limits: LimitStore;
-  readonly locks: LockStore;
-  readonly tasks: TaskStore;
-}
+export type NeedStores = Pick<CoreStores, 'limits' | 'locks' | 'tasks'>;
 
 export interface LockNeed {
   /** It is queued, or it runs and waits for no other task. */

@@ -1,14 +1,16 @@
 // The store of locks. One method for each script; the scripts are in this folder.
 import type { ChainableCommander, Redis } from 'ioredis';
+import { inBatches } from '../../../base/in-batches.js';
 import { agentOf } from '../../../base/instances.js';
 import { isConnectionRefused } from '../../../base/net/unreachable.js';
 import { partitionOf } from '../../../base/partitions.js';
 import { Channels } from '../../../base/redis/channels.js';
 import { readHash } from '../../../base/redis/fields.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
-import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
+import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreKeys } from '../../catalog.js';
+import { replies } from '../../tasks/queries/reading.js';
 import type { LockMode } from './contract.js';
 import { TICKET } from './keys.js';
 import {
@@ -164,8 +166,7 @@ export class LockStore {
    */
   async release(instance: string, tickets: readonly string[]): Promise<readonly boolean[]> {
     const released: boolean[] = [];
-    for (let from = 0; from < tickets.length; from += PER_CALL) {
-      const some = tickets.slice(from, from + PER_CALL);
+    for (const some of inBatches(tickets, PER_CALL)) {
       const reply = (await this.#run('release', [instance, ...some])) as (string | number)[];
       released.push(...reply.slice(0, some.length).map((one) => one === 1));
       await this.#admit(reply.slice(some.length) as string[]);
@@ -231,8 +232,7 @@ export class LockStore {
 
   /** Releases task-owned tickets, in any state. */
   async releaseOwned(task: string, tickets: readonly string[]): Promise<void> {
-    for (let from = 0; from < tickets.length; from += PER_CALL)
-      await this.#run('releaseOwned', [task, ...tickets.slice(from, from + PER_CALL)]);
+    for (const some of inBatches(tickets, PER_CALL)) await this.#run('releaseOwned', [task, ...some]);
   }
 
   /** The names of the tickets that a task owns, in alphabetical order. */
@@ -471,11 +471,7 @@ export class LockStore {
 
   async #exec(pipeline: ChainableCommander): Promise<unknown[]> {
     if (pipeline.length === 0) return [];
-    const replies = (await withStoreErrors(() => pipeline.exec(), 'locks')) ?? [];
-    return replies.map(([error, reply]) => {
-      if (error !== null) throw storeError(error, 'locks');
-      return reply;
-    });
+    return withStoreErrors(() => replies(pipeline), 'locks');
   }
 }
 

@@ -2,12 +2,11 @@
 
 import { repeat, type Service } from '../../../base/async/service.js';
 import type { CoreInstance } from '../../instance.js';
-import type { Task } from '../../tasks/contract.js';
+import { isFinal, type Task } from '../../tasks/contract.js';
 
 const TURN_MS = 500;
 const LEFT_MS = 60_000;
 const PAGE = 100;
-const ENDED: readonly string[] = ['completed', 'dead', 'cancelled'];
 
 type Ports = CoreInstance['ports'];
 
@@ -33,7 +32,7 @@ export function leftLocks(instance: CoreInstance): Service {
 
 /** The task store releases the locks of a cancelled task in its own partition when the task's grace period ends. */
 const hasLeft = async (tasks: Ports['tasks'], { id, status }: Task): Promise<boolean> =>
-  ENDED.includes(status) && !(await tasks.isStopping(id));
+  isFinal(status) && !(await tasks.isStopping(id));
 
 /** Releases the tickets that a task owns if the task has ended or is gone. */
 export async function releaseIfEnded({ locks, tasks }: Pick<Ports, 'locks' | 'tasks'>, id: string): Promise<void> {

@@ -1,14 +1,11 @@
 // Applies the answer to a budget's question. The approver's process does this immediately, and the asker does it again
 // when it resumes. Only the first call changes the budget.
 
-import type { Emitter } from '../../../emitter.js';
 import type { ReadyTask } from '../../../queue/task/store-types.js';
-import type { TaskWaitStore } from '../../../queue/waits/store.js';
+import type { TaskCommandsDeps } from '../../../tasks/commands.js';
 import type { StoredAnswer } from '../../../tasks/rules/approvals.js';
-import type { ChargeStore } from '../../costs/postgres-store.js';
 import type { Amounts } from '../contract.js';
 import { budgetTarget } from '../rules.js';
-import type { BudgetStore } from '../store.js';
 
 export interface BudgetAnswer {
   readonly round: number;
@@ -17,12 +14,7 @@ export interface BudgetAnswer {
   readonly isRefusal: boolean;
 }
 
-interface AnswerDeps {
-  readonly budgets: BudgetStore;
-  readonly charges?: ChargeStore | undefined;
-  readonly tasks: TaskWaitStore;
-  readonly emitter: Emitter;
-}
+type AnswerDeps = Pick<TaskCommandsDeps, 'budgets' | 'charges' | 'tasks' | 'emitter'>;
 
 /** Resolves to the tasks that resume, which the caller must dispatch. */
 export async function applyAnswer(

@@ -2,6 +2,7 @@
 
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import type { ErrorRecord } from '../../../../base/errors/record.js';
+import { inBatches } from '../../../../base/in-batches.js';
 import { splitTaskId, taskId } from '../../../../base/names.js';
 import { checkOptions } from '../../../../base/validation/options.js';
 import { validate } from '../../../../base/validation/validate.js';
@@ -113,10 +114,8 @@ export class Budgets {
     let replayed = 0;
     for (const depth of [...new Set(dead.map(({ path }) => path.length))].sort((a, b) => b - a)) {
       const ids = dead.filter(({ path }) => path.length === depth).map(({ id }) => id);
-      for (let from = 0; from < ids.length; from += REPLAY_BATCH_SIZE)
-        replayed += (await Promise.all(ids.slice(from, from + REPLAY_BATCH_SIZE).map(replayOne))).filter(
-          Boolean,
-        ).length;
+      for (const some of inBatches(ids, REPLAY_BATCH_SIZE))
+        replayed += (await Promise.all(some.map(replayOne))).filter(Boolean).length;
     }
     return replayed;
   }

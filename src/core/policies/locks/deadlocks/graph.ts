@@ -151,18 +151,15 @@ class GraphReader {
   }
 
   #task(id: string): Promise<Task | undefined> {
-    if (!this.#tasks.has(id)) this.#tasks.set(id, this.#stores.tasks.find(id));
-    return this.#tasks.get(id)!;
+    return this.#tasks.getOrInsertComputed(id, () => this.#stores.tasks.find(id));
   }
 
   /** The waiting tickets of a task, by target. */
   #waits(id: string): Promise<ReadonlyMap<string, WaitingTicket>> {
-    const read = async () => {
+    return this.#tickets.getOrInsertComputed(id, async () => {
       const task = await this.#task(id);
       const waits = await this.#stores.locks.waitsOf(id, task?.status === 'running' ? task.agent : undefined);
       return new Map(waits.map((wait) => [LOCK_TARGET + wait.ticket, wait]));
-    };
-    if (!this.#tickets.has(id)) this.#tickets.set(id, read());
-    return this.#tickets.get(id)!;
+    });
   }
 }

@@ -12,10 +12,7 @@ export function stuckNodes(graph: ReadonlyMap<string, WaitNode>): Set<string> {
   const waiters = new Map<string, string[]>();
   for (const [name, { needs, any }] of graph) {
     missing.set(name, any === true ? Math.min(1, needs.length) : needs.length);
-    for (const need of needs) {
-      if (!waiters.has(need)) waiters.set(need, []);
-      waiters.get(need)!.push(name);
-    }
+    for (const need of needs) waiters.getOrInsert(need, []).push(name);
   }
   const free = [...waiters.keys()].filter((name) => (missing.get(name) ?? 0) === 0);
   // The loop also visits what it appends.
