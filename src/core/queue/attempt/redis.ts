@@ -107,10 +107,8 @@ function claimAnswer(id: string, reply: Reply): ClaimAnswer {
     }
     case 'draining':
       return { outcome };
-    case 'obsolete': {
-      const [state] = rest as [string];
-      return { outcome, state };
-    }
+    case 'obsolete':
+      return { outcome, state: rest[0] as string };
     default:
       return { outcome: 'unknown' };
   }

@@ -3,7 +3,7 @@
 // safe to repeat. Used for SDK, HTTP and bus-only agents, and for timeouts.
 
 import type { RetryPolicy } from '../../../base/async/retry.js';
-import { reportAndWait } from '../../../base/async/retry-call.js';
+import { reportAndWait, retryCall } from '../../../base/async/retry-call.js';
 import { reportFailure } from '../../../base/async/service.js';
 import { errorRecord, propertyOf } from '../../../base/errors/record.js';
 import { adviceWithSource, causesOf, type RetryAdvice } from '../../../base/errors/retry-advice.js';
@@ -98,7 +98,8 @@ export async function settleAttempt(
     // Before settling, which would let the next task start.
     const limited = { advice: end, retry: policyOf(attempt), pausable: attempt.pausable };
     for (const policy of policies()) await policy.rateLimited?.(deps.stores, emitter, limited);
-    rateLimited = await countRateLimited(deps, attempt);
+    // Read only when needed, so that the grants of other tasks need not carry the count.
+    rateLimited = (await whileSettling(deps, attempt, () => tasks.find(id)))?.rate_limited;
   }
   const decided = verdictOf(end, {
     message,
@@ -158,36 +159,24 @@ function finalAdviceFor(end: AttemptEnd, { attempt, failedAttempts }: EndedAttem
 
 /** The result is paid for, so the write is retried whatever the error, for as long as the attempt is valid. */
 async function completeWithBlob(
-  { values, clock, emitter }: Omit<SettleDeps, 'taskCommands'>,
+  deps: Omit<SettleDeps, 'taskCommands'>,
   attempt: EndedAttempt,
   output: string,
 ): Promise<Verdict> {
-  for (let tries = 1; ; tries++) {
-    try {
-      const ref = await values.offload(attempt.root ?? splitTaskId(attempt.id).run, output);
-      return ref === undefined
-        ? { do: 'complete', output }
-        : { do: 'complete', output: JSON.stringify(ref), isBlob: true };
-    } catch (error) {
-      if (!attempt.shouldRetry(tries)) throw error;
-      await reportAndWait(clock, emitter, 'settle', error);
-    }
-  }
+  const root = attempt.root ?? splitTaskId(attempt.id).run;
+  const ref = await whileSettling(deps, attempt, () => deps.values.offload(root, output));
+  return ref === undefined ? { do: 'complete', output } : { do: 'complete', output: JSON.stringify(ref), isBlob: true };
 }
 
-/** Read only when needed, so that the grants of other tasks need not carry the count. */
-async function countRateLimited(
-  { tasks, clock, emitter }: Omit<SettleDeps, 'taskCommands'>,
+/** Retries a call that precedes the settlement, for as long as the attempt allows. */
+function whileSettling<T>(
+  { clock, emitter }: Pick<SettleDeps, 'clock' | 'emitter'>,
   attempt: EndedAttempt,
-): Promise<number | undefined> {
-  for (let tries = 1; ; tries++) {
-    try {
-      return (await tasks.find(attempt.id))?.rate_limited;
-    } catch (error) {
-      if (!attempt.shouldRetry(tries)) throw error;
-      await reportAndWait(clock, emitter, 'settle', error);
-    }
-  }
+  call: () => Promise<T>,
+): Promise<T> {
+  let tries = 0;
+  const onRetry = (error: unknown): void => reportFailure(emitter, 'settle', error);
+  return retryCall({ clock, shouldRetry: () => attempt.shouldRetry(++tries), onRetry }, call);
 }
 
 /**

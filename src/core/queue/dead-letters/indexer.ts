@@ -121,15 +121,8 @@ export class LetterIndexer implements Service {
 
   /** No queue is bound for this routing key, so this copy is the only one. */
   async #unrouted(delivery: Delivery): Promise<void> {
-    const { bus, prefix, maxPayload, instance, clock, names } = this.#deps;
-    const aside = { bus, prefix, maxPayload, by: instance, clock, names };
-    const key = delivery.message.routingKey;
-    await deadLetterMalformed(
-      aside,
-      delivery,
-      'unrouted',
-      Malformed('The dead letter', `no queue is bound for its key '${key}'`),
-    );
+    const error = Malformed('The dead letter', `no queue is bound for its key '${delivery.message.routingKey}'`);
+    await deadLetterMalformed({ ...this.#deps, by: this.#deps.instance }, delivery, 'unrouted', error);
   }
 
   /**

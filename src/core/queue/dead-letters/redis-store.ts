@@ -69,8 +69,7 @@ export class RedisDeadLetterStore implements DeadLetterStore {
   }
 
   async #run<T>(name: keyof typeof scripts, args: readonly Argument[]): Promise<T> {
-    const now = this.#now === undefined ? '' : String(this.#now());
-    return (await runScript(this.#redis, scripts[name], [this.#keys.prefix, now, 0, ...args])) as T;
+    return (await runScript(this.#redis, scripts[name], [this.#keys.prefix, this.#now?.() ?? '', 0, ...args])) as T;
   }
 
   keep(letters: readonly DeadLetter[]): Promise<readonly LetterStatus[]> {
@@ -261,14 +260,9 @@ export class RedisDeadLetterStore implements DeadLetterStore {
     // Counts alone are equal if an earlier version has removed one dead letter and added another.
     const [unknown, difference] = await check(await newest(BATCH - 1));
     if (unknown.length === 0 && difference === 0) return;
-    let cursor = '0';
-    do {
-      const [next, entries] = await callStore('letters', () =>
-        this.#redis.hscan(letterTenants, cursor, 'COUNT', BATCH),
-      );
-      await check(entries.filter((_, i) => i % 2 === 0));
-      cursor = next;
-    } while (cursor !== '0');
+    const scan = (cursor: string) =>
+      callStore('letters', () => this.#redis.hscan(letterTenants, cursor, 'COUNT', BATCH));
+    for await (const entries of cursorPages(scan)) await check(entries.filter((_, i) => i % 2 === 0));
     const ids = await newest(-1);
     for (let from = 0; from < ids.length; from += BATCH) {
       const [some] = await check(ids.slice(from, from + BATCH));
@@ -291,15 +285,9 @@ export class RedisDeadLetterStore implements DeadLetterStore {
   }
 
   async edited(ids: readonly string[]): Promise<ReadonlyMap<string, EditedBody>> {
-    const found = new Map<string, EditedBody>();
-    for (let from = 0; from < ids.length; from += BATCH) {
-      const some = ids.slice(from, from + BATCH);
-      const texts = await callStore('edited', () => this.#redis.hmget(this.#keys.edited, ...some));
-      texts.forEach((text, i) => {
-        if (text !== null) found.set(some[i]!, JSON.parse(text) as EditedBody);
-      });
-    }
-    return found;
+    const read = (some: readonly string[]) => callStore('edited', () => this.#redis.hmget(this.#keys.edited, ...some));
+    const texts = await inBatches(ids, read, BATCH);
+    return new Map(texts.flatMap((text, i) => (text === null ? [] : [[ids[i]!, JSON.parse(text) as EditedBody]])));
   }
 
   async recordSuccess(success: Success): Promise<void> {

@@ -64,10 +64,8 @@ export function redisDeadTasks({ execute }: TaskConnection, hasPostgres: boolean
 
 function redriveAnswer([outcome, ...rest]: Reply[]): RedriveAnswer {
   switch (outcome) {
-    case 'redriven': {
-      const [ready] = rest as [Reply];
-      return { outcome, ready: readyTasks(ready) };
-    }
+    case 'redriven':
+      return { outcome, ready: readyTasks(rest[0]!) };
     case 'superseded': {
       const [state, deaths] = rest as [string, number];
       return { outcome, state, deaths };
@@ -76,10 +74,8 @@ function redriveAnswer([outcome, ...rest]: Reply[]): RedriveAnswer {
       return { outcome, workflow: rest[0] as string };
     case 'deduplicated':
       return { outcome, id: rest[0] as string };
-    case 'not_dead': {
-      const [state] = rest as [string];
-      return { outcome, state };
-    }
+    case 'not_dead':
+      return { outcome, state: rest[0] as string };
     default:
       return { outcome: outcome as 'more' | 'changed' | 'fell' | 'order_full' | 'stopping' | 'unknown' };
   }

@@ -55,8 +55,7 @@ export class Confirmations {
     const all = [...this.#confirmed.values()];
     this.#confirmed.clear();
     try {
-      for (const time of new Set(all.map(({ nextInMs }) => nextInMs))) {
-        const same = all.filter(({ nextInMs }) => nextInMs === time);
+      for (const [time, same] of Map.groupBy(all, ({ nextInMs }) => nextInMs)) {
         await this.#deps.tasks.dispatched(
           same.map(({ confirmed }) => confirmed),
           time,

@@ -23,6 +23,7 @@ import { copyOf } from '../attempt/left-inboxes.js';
 import { asksForReply } from '../replies/request.js';
 import { NO_LIMITS } from '../submit/prepare.js';
 import type { QueueStore } from '../task/store.js';
+import type { ReadyTask } from '../task/store-types.js';
 import { type AgentQueuesDeps, needQueues, topologiesOf } from './agent-queues.js';
 import { type DecodedTask, decodeTask } from './read-message.js';
 import { unpack } from './release-0.6/unpack.js';
@@ -46,10 +47,7 @@ export interface ParkedDeps extends AgentQueuesDeps {
   readonly isLazy: (capability: string) => boolean;
 }
 
-interface Place {
-  readonly capability: string;
-  readonly priority: PriorityClass;
-}
+type Place = Pick<ReadyTask, 'capability' | 'priority'>;
 
 export class ParkedTasks {
   readonly #deps: ParkedDeps;

@@ -85,15 +85,12 @@ export function readyTasks(reply: Reply): ReadyTask[] {
   return (reply as Reply[]).map(readyTask);
 }
 
-export function endedTasks(reply: Reply): SettleAnswer['ended'] {
-  return (reply as EndedReply[]).map(([id, capability, state, reason]) => ({ id, capability, state, reason }));
-}
-
 /** The tasks that a script made ready, the dependents that it ended, and 1 if work remains. */
 export type Released = [ready: Reply, ended: Reply, more: number];
 
 export function releasedTasks([ready, ended, more]: Released): SettleAnswer {
-  return { outcome: 'settled', ready: readyTasks(ready), ended: endedTasks(ended), more: more === 1 };
+  const tasks = (ended as EndedReply[]).map(([id, capability, state, reason]) => ({ id, capability, state, reason }));
+  return { outcome: 'settled', ready: readyTasks(ready), ended: tasks, more: more === 1 };
 }
 
 export function grant(id: string, reply: GrantReply): Grant {

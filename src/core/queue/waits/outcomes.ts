@@ -120,8 +120,7 @@ export class Outcomes {
    * caller must also poll.
    */
   onNotice(id: string, listener: () => void): Cancel {
-    const listeners = this.#listeners.get(id) ?? new Set();
-    this.#listeners.set(id, listeners.add(listener));
+    const listeners = this.#listeners.getOrInsert(id, new Set()).add(listener);
     return () => {
       if (listeners.delete(listener) && listeners.size === 0) this.#listeners.delete(id);
     };

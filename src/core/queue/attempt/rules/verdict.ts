@@ -12,7 +12,7 @@ import { type ErrorRecord, isNamedIn } from '../../../../base/errors/record.js';
 import type { RetryAdvice } from '../../../../base/errors/retry-advice.js';
 import type { TaskReason } from '../../../tasks/contract.js';
 import { APPROVAL } from '../../task/rules/reserved-keys.js';
-import type { TargetChanges, Verdict } from '../store.js';
+import type { Verdict } from '../store.js';
 
 /** The error codes with which a task waits for an agent whose code fits its history. */
 export const CHANGED_CODE_ERRORS = ['WORKFLOW_HELD', 'PROMPT_CHANGED', 'WORKFLOW_VERSION_UNAVAILABLE'];
@@ -46,6 +46,9 @@ export interface Failure extends RetryAdvice {
   readonly finalAdvice?: string;
 }
 
+/** What an attempt waits for, and how. The verdict passes it on. */
+type Wait = Omit<Extract<Verdict, { do: 'suspend' }>, 'do' | 'hasRequested' | 'attempt'>;
+
 /** How an attempt ended. */
 export type AttemptEnd =
   /** `output` is JSON text. */
@@ -54,22 +57,15 @@ export type AttemptEnd =
   | ({ readonly kind: 'failed'; readonly isUnstarted?: true } & Failure)
   | { readonly kind: 'timed_out'; readonly error: ErrorRecord }
   /** The handler started a long wait; see the verdict 'suspend'. */
-  | {
+  | (Wait & {
       readonly kind: 'suspended';
       /** It waits for an approval before its handler. */
       readonly isUnstarted?: true;
-      readonly for: readonly string[];
-      readonly any?: boolean;
-      readonly afterMs?: number;
-      readonly reads?: readonly string[];
-      readonly keepsLocks?: boolean;
-      readonly cached?: true;
-      readonly changes?: TargetChanges;
       /** The code has so many waits that it would not request an approval again if it resumed. */
       readonly requestsOnce?: true;
       /** The attempt finished a step or reached a new wait, and no step failed afterwards. */
       readonly hasProgressed?: boolean;
-    }
+    })
   /** The agent is stopping or cannot run this task. This does not count as a failed attempt. */
   | { readonly kind: 'handed_back' };
 

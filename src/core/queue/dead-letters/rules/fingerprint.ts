@@ -1,6 +1,8 @@
 // The fingerprint of a failure: its reason, its error code, its message without the parts that vary between tasks,
 // the codes and names in that message, and the top stack frames.
 // This file builds the string, and letter.ts hashes it.
+import type { ErrorRecord } from '../../../../base/errors/record.js';
+
 /** Number of significant characters of the message. */
 const WORDS = 300;
 /** Number of significant stack frames. Outer frames identify the caller, not the failure. */
@@ -109,11 +111,7 @@ export function innermost(stack: string | undefined): readonly string[] {
   return found;
 }
 
-export interface Failure {
-  readonly code: string;
-  readonly message: string;
-  readonly stack?: string | undefined;
-}
+export type Failure = Pick<ErrorRecord, 'code' | 'message' | 'stack'>;
 
 /** Returns the same string for failures of the same kind. */
 export function fingerprintText(reason: string, error: Failure): string {
