@@ -61,8 +61,7 @@ export class CaughtFailures {
   async repeat(fallible: Fallible, task?: string): Promise<void> {
     const { record } = fallible;
     const name = `${task ?? ''}${record}`;
-    if (!this.#earlier.has(name)) this.#earlier.set(name, this.#deps.read(record, task));
-    const earlier = await this.#earlier.get(name)!;
+    const earlier = await this.#earlier.getOrInsertComputed(name, () => this.#deps.read(record, task));
     if (task === undefined && earlier.length > 0 && !this.#counts.has(record)) this.#counts.set(record, earlier.length);
     const index = earlier.findIndex((each) => each !== null);
     if (index < 0) return;

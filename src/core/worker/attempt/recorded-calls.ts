@@ -286,8 +286,7 @@ export class RecordedCalls implements Calls {
   #scopeOfNode(): Scope | undefined {
     const { node } = this;
     if (node === undefined) return undefined;
-    if (!this.#nodes.has(node)) this.#nodes.set(node, { owner: this, key: node.scope, pass: { key: node.scope } });
-    return this.#nodes.get(node);
+    return this.#nodes.getOrInsertComputed(node, () => ({ owner: this, key: node.scope, pass: { key: node.scope } }));
   }
 
   #seriesOf({ name, target }: CallSpec): CallSeries | undefined {
@@ -302,8 +301,7 @@ export class RecordedCalls implements Calls {
       });
     };
     const write = (position: number, call: string) => this.#keep(prefix + position, call);
-    if (!this.#series.has(prefix)) this.#series.set(prefix, new CallSeries({ read, write }, clock));
-    return this.#series.get(prefix);
+    return this.#series.getOrInsertComputed(prefix, () => new CallSeries({ read, write }, clock));
   }
 
   async reach(point: string): Promise<void> {

@@ -8,9 +8,9 @@ import { assignedTopology } from '../../../base/bus/topology.js';
 import { toClass } from '../../../base/priority.js';
 import { type Cancel, sleep } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
+import { nextGrantedTask } from '../../queue/attempt/claim.js';
 import type { ClaimedTask } from '../../queue/attempt/claimed.js';
 import { type AssignedTask, decodeTasks } from '../../queue/deliver/assigned/message.js';
-import type { TaskMessage } from '../../tasks/contract.js';
 import { LocalWork } from './local-tasks.js';
 import type { Scheduler } from './scheduler.js';
 
@@ -171,10 +171,4 @@ export class AssignedSource {
   }
 }
 
-const claimedOf = ({ assigned, body, traceparent, root, hops }: AssignedTask): ClaimedTask => ({
-  grant: assigned.grant,
-  message: JSON.parse(body) as TaskMessage,
-  traceparent,
-  root,
-  hops,
-});
+const claimedOf = (task: AssignedTask): ClaimedTask => nextGrantedTask({ task, grant: task.assigned.grant });

@@ -33,7 +33,7 @@ export class LockDemand {
   /** The tasks that the lock depends on and that lack a slot of this agent, or of a limit that `waiter` uses. */
   async borrowers(lock: string, waiter: string): Promise<readonly string[]> {
     const { agentId, capabilities, slots, tasks } = this.#deps;
-    const { needs, ids } = await this.#read(lock);
+    const { needs, ids } = await this.#reads.getOrInsertComputed(lock, () => this.#read(lock));
     const lacking = needs.filter(
       ({ task, fullLimits }) =>
         fullLimits.some(({ holders }) => holders.includes(waiter)) ||
@@ -46,14 +46,10 @@ export class LockDemand {
 
   #read(lock: string): Promise<LockNeeds> {
     const { stores, clock, tasks } = this.#deps;
-    const shared = this.#reads.get(lock);
-    if (shared !== undefined) return shared;
     const from = clock.monotonic();
-    const read = readLockNeeds(stores, lock, (id) => tasks.running(id)?.attempt?.awaited ?? []).finally(() => {
+    return readLockNeeds(stores, lock, (id) => tasks.running(id)?.attempt?.awaited ?? []).finally(() => {
       const ms = Math.min(MAX_SHARE_MS, Math.max(MIN_SHARE_MS, SHARE_FACTOR * (clock.monotonic() - from)));
       clock.after(ms, () => this.#reads.delete(lock), 'poll');
     });
-    this.#reads.set(lock, read);
-    return read;
   }
 }

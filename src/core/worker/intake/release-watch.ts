@@ -51,8 +51,7 @@ export class ReleaseWatch implements Supersession {
     this.#instance = instance;
     this.#scheduler = scheduler;
     const turn = async (): Promise<void> => {
-      if (!this.#isDue && this.superseded.length === 0) return;
-      await this.check();
+      if (this.#isDue || this.superseded.length > 0) await this.check();
     };
     const options = { clock: instance.ports.clock, emitter: instance.emitter, everyMs: POLL_MS, startsWithWait: true };
     this.#loop = repeat('release', turn, options);

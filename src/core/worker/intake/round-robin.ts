@@ -4,7 +4,7 @@
 import type { Delivery } from '../../../base/bus/port.js';
 import { inboxQueue, taskQueue } from '../../../base/bus/topology.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
-import { type PriorityClass, toClass } from '../../../base/priority.js';
+import { PRIORITY_CLASSES, type PriorityClass, toClass } from '../../../base/priority.js';
 import { NO_PICKS, type PickCounts, type PickKind } from '../../policies/routing/pick-lists.js';
 import { decodeTask } from '../../queue/deliver/read-message.js';
 import { NEW_TURNS, nextTurn, type Turn, type Turns, withTurnRestored } from '../../tasks/rules/turns.js';
@@ -156,11 +156,10 @@ export function classInInbox(delivery: Delivery, maxPayload: number): PriorityCl
  * classes of its tasks are unknown.
  */
 export function sourcesOf(prefix: string, agentId: string, capabilities: readonly string[]): Source[] {
-  const classes = [0, 1, 2, 3] as const;
   return [
     { queue: inboxQueue(prefix, agentId), capability: undefined, priority: 1 },
     ...capabilities.flatMap((capability) =>
-      classes.map((priority) => ({ queue: taskQueue(prefix, capability, priority), capability, priority })),
+      PRIORITY_CLASSES.map((priority) => ({ queue: taskQueue(prefix, capability, priority), capability, priority })),
     ),
   ];
 }

@@ -1,6 +1,6 @@
 // An agent's slots, which limit how many handlers run concurrently. A handler that waits for other tasks lends its
 // slot, since they may need it. When its wait ends, it gets the next free slot, ahead of new tasks.
-import type { PriorityClass } from '../../../base/priority.js';
+import { PRIORITY_CLASSES, type PriorityClass } from '../../../base/priority.js';
 
 export interface SlotsDeps {
   /** How many handlers may run concurrently, and how many of these slots are reserved for P0. */
@@ -36,12 +36,10 @@ export interface Slot {
   free(): void;
 }
 
-const CLASSES = [0, 1, 2, 3] as const;
-
 export class Slots {
   readonly #deps: SlotsDeps;
   /** The callers of back() that wait for a slot, by class, oldest first. */
-  readonly #waiters = CLASSES.map(() => new Set<() => void>());
+  readonly #waiters = PRIORITY_CLASSES.map(() => new Set<() => void>());
   #busy = 0;
   #busyBelowP0 = 0;
   #lent = 0;
@@ -91,7 +89,7 @@ export class Slots {
 
   /** Which of these classes have a free slot. */
   open(classes: readonly boolean[]): boolean[] {
-    return CLASSES.map((priority) => classes[priority] === true && this.freeFor(priority) > 0);
+    return PRIORITY_CLASSES.map((priority) => classes[priority] === true && this.freeFor(priority) > 0);
   }
 
   /** The caller must have checked that a slot is free for the class. */
@@ -172,7 +170,7 @@ export class Slots {
   }
 
   #offerFreeSlots(): void {
-    for (const priority of CLASSES) {
+    for (const priority of PRIORITY_CLASSES) {
       const waiters = this.#waiters[priority]!;
       if (waiters.size === 0) continue;
       for (const grant of waiters) {

@@ -3,6 +3,7 @@
 // The journal and the dead letters have the same facts, but an agent's Redis user cannot read them, and they lack the
 // marks of their tasks. An outcome therefore lasts as long as its task, and is erased with it.
 
+import { inBatches } from '../../../base/in-batches.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { TaskCursor, TaskLookup } from '../../queue/task/lookup.js';
@@ -60,10 +61,8 @@ export async function readOutcomes(
   // A handoff between two reads lists a task twice.
   const unique = [...new Map(found.flat().map((task) => [task.id, task])).values()];
   const candidates: Candidate[] = [];
-  for (let first = 0; first < unique.length; first += GROUP) {
-    const group = await Promise.all(
-      unique.slice(first, first + GROUP).map((task) => candidatesOf(tasks, task, comments)),
-    );
+  for (const some of inBatches(unique, GROUP)) {
+    const group = await Promise.all(some.map((task) => candidatesOf(tasks, task, comments)));
     candidates.push(...group.flatMap((ofTask) => ofTask.sort(byNewest).slice(0, limit)));
   }
   const outcomes: RecentOutcome[] = [];

@@ -5,11 +5,12 @@ import { inBackground, repeat, type Service } from '../../../base/async/service.
 import { partitionOf } from '../../../base/partitions.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
-import { APPROVAL, EVENT, HISTORY_APPROVAL, INBOX } from '../../queue/task/rules/reserved-keys.js';
+import { HISTORY_APPROVAL } from '../../queue/task/rules/reserved-keys.js';
 import { isFinalState } from '../../queue/task/rules/states.js';
 import type { Task } from '../../tasks/contract.js';
 import { expiresAt, hasDeadLetter, hasReceiver } from './expiry.js';
 import { hasLostEntries } from './history-marks.js';
+import { isMessage } from './missed-wakeups.js';
 import { recordEnd, recordEndOf } from './outside.js';
 import { canOutliveTask } from './ownership.js';
 import { completeRecovery, isUnfinished, recover } from './recovery.js';
@@ -103,11 +104,8 @@ async function missesLoss(instance: CoreInstance, { id, status, waiting_for: tar
 
 /** A running attempt polls its history, and a task in any other state reads it when it starts. */
 async function wakeForMessages({ ports, taskCommands }: CoreInstance, task: Task): Promise<void> {
-  const waitsForMessage = task.waiting_for.some((target) =>
-    [EVENT, INBOX, APPROVAL].some((kind) => target.startsWith(kind)),
-  );
   // `waiting_for` lists at most 100 targets.
-  if (task.status !== 'running' && !waitsForMessage && task.waiting_for.length < 100) return;
+  if (task.status !== 'running' && !task.waiting_for.some(isMessage) && task.waiting_for.length < 100) return;
   taskCommands.release(await ports.tasks.wake(task.id));
   await ports.workflows.write(task.id, { set: { isUnread: null } });
 }

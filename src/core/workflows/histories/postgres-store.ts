@@ -156,12 +156,7 @@ export class PostgresWorkflowStore implements WorkflowStore {
       ) RETURNING id`,
       [limit],
     );
-    if (due.length === 0) return [];
-    const rows = await this.#tables.query<{ workflow: string }>(
-      `SELECT workflow FROM ${schema}.workflows WHERE id = ANY($1)`,
-      [due.map(({ id }) => id)],
-    );
-    return rows.map(({ workflow }) => JSON.parse(workflow) as StoredWorkflow);
+    return due.length === 0 ? [] : this.findMany(due.map(({ id }) => id));
   }
 
   async *scan(): ReturnType<WorkflowStore['scan']> {

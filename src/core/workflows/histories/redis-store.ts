@@ -9,8 +9,9 @@ import { readHash, recordOf } from '../../../base/redis/fields.js';
 import { batchedOn } from '../../../base/redis/in-process.js';
 import { scanHash, scanMembers } from '../../../base/redis/scan-members.js';
 import { type Argument, counted, jsonForLua, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
-import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
+import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
+import { replies } from '../../tasks/queries/reading.js';
 import type { StateData, Status } from './contract.js';
 import { WORKFLOW } from './keys.js';
 import {
@@ -183,12 +184,9 @@ export class RedisWorkflowStore implements WorkflowStore {
     if (ids.length === 0) return [];
     const pipeline = this.#redis.pipeline();
     for (const id of ids) pipeline.hgetall(this.#keys.workflow(id));
-    const stored = (await this.#query(() => pipeline.exec())) ?? [];
-    return stored.flatMap(([error, hash], i) => {
-      if (error !== null) throw storeError(error, 'workflows');
-      // It was deleted between the two reads.
-      return Object.keys(hash as object).length === 0 ? [] : [toWorkflow(ids[i]!, hash as Record<string, string>)];
-    });
+    const hashes = (await this.#query(() => replies(pipeline))) as Record<string, string>[];
+    // A workflow may have been deleted between the two reads.
+    return hashes.flatMap((hash, i) => (Object.keys(hash).length === 0 ? [] : [toWorkflow(ids[i]!, hash)]));
   }
 
   #query<T>(command: () => Promise<T>): Promise<T> {
