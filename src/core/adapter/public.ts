@@ -66,8 +66,7 @@ export function adapterOf(target: Flow | Context): Adapter {
       'it is neither the flow of a workflow nor the context of a handler',
     );
   const owner = isFlow(target) ? target : (flowOf(target) ?? target);
-  if (!adapters.has(owner)) adapters.set(owner, createAdapter(owner));
-  return adapters.get(owner)!;
+  return adapters.getOrInsertComputed(owner, () => createAdapter(owner));
 }
 
 function createAdapter(owner: Flow | Context): Adapter {

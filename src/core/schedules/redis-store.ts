@@ -6,7 +6,7 @@ import { type Command, mayRun, serverTime } from '../../base/redis/commands.js';
 import { readHash } from '../../base/redis/fields.js';
 import { storeFull, WATERMARK_PERCENT } from '../../base/redis/memory.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../base/redis/script.js';
-import { storeError, withStoreErrors } from '../../base/redis/store-errors.js';
+import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { CoreKeys } from '../catalog.js';
 import type { BudgetTerms } from '../policies/budgets/contract.js';
 import { fullAnswer, refusedAnswer, submitAnswer } from '../queue/submit/answers.js';
@@ -14,6 +14,7 @@ import { acceptedTask } from '../queue/submit/arguments.js';
 import type { NewTask, Refused, SubmitContext } from '../queue/submit/store.js';
 import type { TaskStoreOptions } from '../queue/task/connection.js';
 import type { ReadyTask } from '../queue/task/store-types.js';
+import { replies } from '../tasks/queries/reading.js';
 import type { ScheduleSpec } from './contract.js';
 import { SCHEDULE } from './keys.js';
 
@@ -219,12 +220,9 @@ export class ScheduleStore {
     if (names.length === 0) return [];
     const pipeline = this.#redis.pipeline();
     for (const name of names) pipeline.hgetall(this.#keys.schedule(name));
-    const stored = (await this.#call(() => pipeline.exec())) ?? [];
-    return stored.flatMap(([error, hash]) => {
-      if (error !== null) throw storeError(error, 'schedules');
-      // The schedule was removed between the two reads.
-      return (hash as Hash)[SCHEDULE.revision.stored] === undefined ? [] : [toSchedule(hash as Hash)];
-    });
+    const hashes = (await this.#call(() => replies(pipeline))) as Hash[];
+    // A schedule may have been removed between the two reads.
+    return hashes.filter((hash) => hash[SCHEDULE.revision.stored] !== undefined).map((hash) => toSchedule(hash));
   }
 
   #call<T>(command: () => Promise<T>): Promise<T> {

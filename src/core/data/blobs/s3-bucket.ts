@@ -60,9 +60,8 @@ export class S3Bucket {
     this.#base = bucketUrl(settings);
     this.#signer = async () => {
       const current = await credentials();
-      if (!signers.has(current))
-        signers.set(current, new AwsClient({ ...current, region: settings.region, service: 's3' }));
-      return signers.get(current)!;
+      const create = () => new AwsClient({ ...current, region: settings.region, service: 's3' });
+      return signers.getOrInsertComputed(current, create);
     };
   }
 

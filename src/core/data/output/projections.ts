@@ -83,8 +83,7 @@ const redactedEvents = new WeakMap<FeedEntry, FeedEntry>();
 
 export function projectEvent({ redacts }: Projection, entry: FeedEntry): FeedEntry {
   if (!redacts || (ONLY_NAMES.test(entry.event) && Object.hasOwn(CORE_EVENTS, entry.event))) return entry;
-  if (!redactedEvents.has(entry)) redactedEvents.set(entry, { ...entry, text: redactBody(entry.text) });
-  return redactedEvents.get(entry)!;
+  return redactedEvents.getOrInsertComputed(entry, () => ({ ...entry, text: redactBody(entry.text) }));
 }
 
 /**

@@ -26,8 +26,7 @@ export class Wakeups {
   /** Never rejects: without a subscription, the poll remains. */
   async listen(topic: string, listener: Listener): Promise<Cancel> {
     if (this.#listeners.size === 0) this.#schedulePoll();
-    const listeners = this.#listeners.get(topic) ?? new Set();
-    this.#listeners.set(topic, listeners.add(listener));
+    const listeners = this.#listeners.getOrInsert(topic, new Set()).add(listener);
     await this.#subscribe();
     return () => {
       if (!listeners.delete(listener) || listeners.size > 0) return;

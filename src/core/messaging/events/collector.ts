@@ -68,7 +68,7 @@ export class FeedCollector {
   }
 
   async #serve(): Promise<void> {
-    const { feed, emitter } = this.#deps;
+    const { feed, clock, emitter } = this.#deps;
     // Wait for the other deliveries of the same packet, to store them all in one call.
     await Promise.resolve();
     while (this.#waiting.length > 0) {
@@ -79,7 +79,7 @@ export class FeedCollector {
         if (events.length > 0) await feed.append(events);
         for (const delivery of batch) delivery.ack();
         this.#deps.onStored?.(events);
-        if (this.#waiting.length > 0 && this.#waiting.length < PREFETCH / 4) await this.#pause(GATHER_MS);
+        if (this.#waiting.length > 0 && this.#waiting.length < PREFETCH / 4) await sleep(clock, GATHER_MS);
       } catch (error) {
         for (const delivery of batch) this.#tried.add(delivery);
         // The store is unavailable. Hold the deliveries, since requeuing would cause a busy loop. The store
@@ -88,13 +88,9 @@ export class FeedCollector {
         reportFailure(emitter, 'feed', error);
         // The broker redelivers them once this connection is closed.
         if (this.#stopped) return;
-        await this.#pause(RETRY_DELAY_MS);
+        await sleep(clock, RETRY_DELAY_MS);
       }
     }
-  }
-
-  #pause(ms: number): Promise<void> {
-    return sleep(this.#deps.clock, ms);
   }
 
   #read(delivery: Delivery): NewFeedEvent | undefined {

@@ -302,9 +302,8 @@ export class Requests {
     const { bus, clock, prefix, instance, names } = this.#deps;
     // The response carries the id that the agent saw, so the UUID is chosen here. SDK agents need none.
     const id = candidate.isPushed || candidate.isStrict ? uuidOf(names.runId()) : names.runId();
-    const now = clock.now();
     const from = clock.monotonic();
-    const event = requestEventOf(id, instance, candidate.agentId, action, parameters, timeoutMs, options, now);
+    const event = this.#eventOf(id, { target: candidate.agentId, action, parameters, options }, timeoutMs);
     const body = encodeBody(candidate.isStrict ? strictRequest(event) : event, 'The request');
     return new Promise((resolve, reject) => {
       this.#inFlight.set(candidate.agentId, this.inFlight(candidate.agentId) + 1);
@@ -365,6 +364,22 @@ export class Requests {
     this.#packReaders.delete(agent);
   }
 
+  #eventOf(id: string, { target, action, parameters, options }: Call, timeoutMs: number): RequestEvent {
+    return {
+      event_type: REQUEST,
+      event_id: id,
+      source_agent: options.source ?? this.#deps.instance,
+      target_agent: target,
+      action,
+      parameters: (parameters ?? {}) as RequestEvent['parameters'],
+      priority: toWord(toPriority(options.priority)),
+      timeout_seconds: timeoutMs / 1000,
+      correlation_id: options.correlationId,
+      untrusted: options.untrusted,
+      created_at: isoTime(this.#deps.clock.now()),
+    };
+  }
+
   /**
    * Sends a request to several agents concurrently. Resolves to the replies, errors and agents that did not reply.
    * `current` finds the process that an agent has now, for a request that is repeated.
@@ -406,17 +421,9 @@ export class Requests {
 
   /** Sends a message to all agents except the excluded ones. Resolves once the broker has confirmed it. */
   broadcast(action: string, parameters: unknown, exclude: readonly string[], options: SentOptions): Promise<void> {
-    const { publish, clock, prefix, instance, names } = this.#deps;
-    const event = requestEventOf(
-      uuidOf(names.runId()),
-      instance,
-      '*',
-      action,
-      parameters,
-      DEFAULT_REQUEST_TIMEOUT_MS,
-      options,
-      clock.now(),
-    );
+    const { publish, prefix, names } = this.#deps;
+    const call = { target: '*', action, parameters, options };
+    const event = this.#eventOf(uuidOf(names.runId()), call, DEFAULT_REQUEST_TIMEOUT_MS);
     return publish({
       ...broadcastAddress(prefix),
       body: encodeBody({ ...strictRequest(event), exclude }, 'The broadcast'),
@@ -445,29 +452,4 @@ function explainRefusals(candidates: number, refusals: readonly string[]): strin
   if (candidates === 0) return 'no registered agent offers it';
   if (refusals.length === 0) return `all ${candidates} registered agents are gone or reconnecting`;
   return refusals.length === 1 ? refusals[0]! : `all ${refusals.length} agents that answered are full or draining`;
-}
-
-function requestEventOf(
-  id: string,
-  source: string,
-  target: string,
-  action: string,
-  parameters: unknown,
-  timeoutMs: number,
-  options: SentOptions,
-  now: number,
-): RequestEvent {
-  return {
-    event_type: REQUEST,
-    event_id: id,
-    source_agent: options.source ?? source,
-    target_agent: target,
-    action,
-    parameters: (parameters ?? {}) as RequestEvent['parameters'],
-    priority: toWord(toPriority(options.priority)),
-    timeout_seconds: timeoutMs / 1000,
-    correlation_id: options.correlationId,
-    untrusted: options.untrusted,
-    created_at: isoTime(now),
-  };
 }

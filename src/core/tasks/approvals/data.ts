@@ -7,6 +7,7 @@ import type { TaskLookup } from '../../queue/task/lookup.js';
 import type { ApprovalAnswer } from '../../queue/task/store-types.js';
 import type { EffectStore } from '../effects/store.js';
 import { REQUESTED, SCHEMA } from '../rules/approvals.js';
+import { readEffects } from './questions.js';
 
 const WHAT = 'The data of the approval';
 
@@ -24,10 +25,7 @@ export async function checkApprovalData(
   const text = data === undefined ? undefined : stringify(data, WHAT);
   if (text !== undefined && Buffer.byteLength(text) > maxBytes)
     throw PayloadTooLarge(WHAT, Buffer.byteLength(text), maxBytes);
-  const read = async (keys: readonly string[]): Promise<readonly (string | undefined)[]> => {
-    const task = keys.length === 0 ? undefined : await tasks.observe({ id, keys });
-    return task?.outcome === 'seen' ? task.values : [];
-  };
+  const read = (keys: readonly string[]) => readEffects(tasks, id, keys);
   const requested = async (): Promise<string[]> =>
     (JSON.parse((await read([REQUESTED]))[0] ?? '[]') as [string][]).map(([name]) => name);
   // A replayed task may need an approval to start, and still list those that its handler had requested.

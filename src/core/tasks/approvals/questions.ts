@@ -28,8 +28,14 @@ export async function questionsOf(tasks: Store, task: Task, now: number): Promis
 
 /** What the handler's approval requires of its data. */
 export async function dataTermsOf(tasks: Store, id: string, key: string): Promise<DataTerms> {
-  const task = await tasks.observe({ id, keys: [SCHEMA + key] });
-  return termsIn(task.outcome === 'seen' ? task.values[0] : undefined);
+  const [schema] = await readEffects(tasks, id, [SCHEMA + key]);
+  return termsIn(schema);
+}
+
+/** Empty if the task is not stored. */
+export async function readEffects(tasks: Store, id: string, keys: readonly string[]) {
+  const task = keys.length === 0 ? undefined : await tasks.observe({ id, keys });
+  return task?.outcome === 'seen' ? task.values : [];
 }
 
 function termsIn(stored: string | undefined): DataTerms {
@@ -45,10 +51,7 @@ export async function handlerQuestions(
   awaited: readonly string[],
   now: number,
 ): Promise<ApprovalQuestion[]> {
-  const read = async (keys: readonly string[]): Promise<readonly (string | undefined)[]> => {
-    const task = await tasks.observe({ id, keys });
-    return task.outcome === 'seen' ? task.values : [];
-  };
+  const read = (keys: readonly string[]) => readEffects(tasks, id, keys);
   const [requested = '[]'] = await read([REQUESTED]);
   const expiries = new Map([
     ...awaited.map((key) => [key, 0] as const),

@@ -1,6 +1,7 @@
 // The repair interface of the task store: corrects audit findings, and redispatches tasks after Redis lost recent
 // writes.
 import type { ReadyTask } from '../../queue/task/store-types.js';
+import type { Run } from '../contract.js';
 
 /**
  * A task whose index entries must be made consistent with its state (modules/views/audit/rules/invariants.ts). The optional fields
@@ -34,11 +35,7 @@ export interface RepairAnswer {
   readonly ready: readonly ReadyTask[];
 }
 
-interface RunCounts {
-  readonly total: number;
-  readonly done: number;
-  readonly failed: number;
-}
+type RunCounts = Pick<Run, 'total' | 'done' | 'failed'>;
 
 /** The response to a manager's heartbeat. */
 export interface DataLossCheck {

@@ -119,11 +119,8 @@ export class Ancestry {
     const tasks = eachTask(this.stores.tasks, { run, outline: true, limit: Number.POSITIVE_INFINITY });
     // A workflow that is replayed after its compensation repeats what was undone.
     for await (const { id, after } of tasks)
-      for (const { task, on_failure: rule } of hasUndoKey(id) ? [] : after) {
-        const from = joinTaskId(run, task);
-        if (!edges.has(from)) edges.set(from, []);
-        edges.get(from)!.push({ id, continues: rule === 'continue' });
-      }
+      for (const { task, on_failure: rule } of hasUndoKey(id) ? [] : after)
+        edges.getOrInsert(joinTaskId(run, task), []).push({ id, continues: rule === 'continue' });
     return edges;
   }
 
