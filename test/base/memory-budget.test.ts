@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { parseJson } from '../../src/base/json/parse.js';
 import { validateRunSpec } from '../../src/core/queue/submit/prepare.js';
 import { validateRun } from '../../src/core/queue/submit/rules/graph.js';
 
@@ -29,6 +30,7 @@ it.each<[string, () => unknown]>([
     'a label',
     () => validateRunSpec({ tasks: [{ key: 'a', capability: 'mail' }], labels: { ['x'.repeat(900_000)]: 1 } }),
   ],
+  ['the field of a rounded number', () => parseJson(`{"${'x'.repeat(200_000)}":12345678901234567891}`, 'The body')],
   [
     'a cycle',
     () => validateRun(Array.from({ length: 5000 }, (_, n) => ({ key: `k${n}`, after: [`k${(n + 1) % 5000}`] }))),

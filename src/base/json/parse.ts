@@ -2,6 +2,7 @@
 // names, and long numbers that get rounded. Errors give the line, column and fix. Dead-letter fingerprints hash these
 // messages, so do not reword them.
 
+import { clip } from '../clip.js';
 import { InvalidInput } from '../errors/errors.js';
 import { readText } from '../files/read-text.js';
 import { show } from '../show.js';
@@ -349,6 +350,6 @@ export function changedNumber(written: string): string {
 }
 
 function changed(written: string, inside: readonly Container[]): string {
-  const path = inside.map(({ now }) => now).join('.');
+  const path = clip(inside.map(({ now }) => now).join('.'), 200);
   return `${path === '' ? '' : `${path}: `}${changedNumber(written)}`;
 }

@@ -12,6 +12,7 @@ import {
   type ScalarEvent,
   YAMLException,
 } from 'js-yaml';
+import { clip } from '../clip.js';
 import { MAX_FILE_BYTES } from '../files/read-file.js';
 import { changedNumber, changesNumber, lineAndColumn } from './parse.js';
 
@@ -49,7 +50,8 @@ export function readYaml(text: string): ReadYaml {
     return { value: documents[0] ?? null, notes };
   } catch (error) {
     if (!(error instanceof YAMLException)) throw error;
-    const { reason, mark } = error;
+    const { mark } = error;
+    const reason = clip(error.reason, 500);
     if (mark === undefined) return { problem: reason };
     const hint = reason.includes('U+') ? '' : specialSpaceHint(text, mark.line);
     return { problem: `${lineAndColumn(text, mark.position)}: ${reason}${hint}` };

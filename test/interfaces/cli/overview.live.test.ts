@@ -12,6 +12,7 @@ import type { Need } from '../../../src/modules/views/overview/contract.js';
 import { aCard } from '../../core/registry/store-world.js';
 import { eventually } from '../../support/eventually.js';
 import { type Caller, serving } from '../../support/http.js';
+import { TcpProxy } from '../../support/tcp-proxy.js';
 import { type World, world } from '../../support/world.js';
 import { type Environment, environmentOf, json, muster } from './terminal.js';
 
@@ -180,4 +181,18 @@ it('a slot that is reserved for P0 is not free for other tasks', async () => {
     finish();
     await own.close();
   }
+});
+
+it('names a process that is cut off from RabbitMQ', async () => {
+  const proxy = await TcpProxy.start(String(w.settings.AMQP_URL));
+  const client = await w.connect('far', { AMQP_URL: proxy.url });
+  proxy.refuse(true);
+  proxy.cut();
+  const out = await eventually(
+    async () => (await muster(['status'], env)).out,
+    (text) => text.includes('no connection to RabbitMQ'),
+  );
+  expect(out).toContain(`Process ${client.instance.id} has no connection to RabbitMQ`);
+  await client.close();
+  await proxy.stop();
 });

@@ -5,7 +5,7 @@ export const LetterNotFound = defineError(
   'LETTER_NOT_FOUND',
   { status: 404, retryable: false },
   (id: string) =>
-    `Dead letter '${id}' was not found. It was replayed or discarded, or never existed; 'muster dlq list' shows all dead letters, and 'muster dlq show' also takes a source id.`,
+    `Dead letter '${id}' was not found. It was replayed or discarded, never existed, or waits for a manager to index it; 'muster dlq list' shows all dead letters, and 'muster dlq show' also takes a source id.`,
 );
 export const LetterBusy = defineError(
   'LETTER_BUSY',

@@ -42,7 +42,7 @@ const LOOP = 'dead letters';
 const INTERVAL_MS = 250;
 const BATCH = 500;
 /** Tasks read from the store concurrently. */
-const READ_BATCH_SIZE = 50;
+const READ_BATCH_SIZE = 16;
 /** Maximum size of unconfirmed bodies. The bus rejects more than 64 MiB in total. */
 const MAX_BYTES = 16 * 1024 * 1024;
 /** The store reserves a dead task for 2 s. */
@@ -191,7 +191,9 @@ export class DeadLetterPublisher {
   /** Reads the contents of the dead letter. Resolves to undefined if the task has since been redriven or died again. */
   async #read({ id, death }: TaskDeath): Promise<DeadTask | undefined> {
     const { tasks, versionOf } = this.#deps;
-    const [task, body, history] = await Promise.all([tasks.find(id), tasks.body(id), tasks.history(id)]);
+    // Parsed parameters can take twenty times the memory of the body, which has them too.
+    const found = tasks.find(id).then((whole) => whole && { ...whole, parameters: undefined });
+    const [task, body, history] = await Promise.all([found, tasks.body(id), tasks.history(id)]);
     if (task === undefined || body === undefined || task.status !== 'dead' || task.deaths !== death) return undefined;
     return { task, body, history, death, version: task.agent === undefined ? undefined : versionOf(task.agent) };
   }

@@ -75,9 +75,9 @@ export async function listTasks(
 
 /** Up to `filter.limit` tasks. A filter by state alone reads the index of that state, in the order of that index. */
 export async function findTasks(tasks: Tasks, filter: PageFilter): Promise<readonly Task[]> {
-  const { states: _, capability: __, run: ___, limit, labels = {}, ...rest } = filter;
+  const { states: _, capability: __, run: ___, limit, labels = {}, outline, ...rest } = filter;
   if (Object.keys(labels).length === 0 && Object.values(rest).every((value) => value === undefined))
-    return tasks.list(filter);
+    return outline ? tasks.outlines(filter) : tasks.list(filter);
   const found: Task[] = [];
   for await (const task of eachTask(tasks, filter)) if (found.push(task) >= limit) break;
   return found;

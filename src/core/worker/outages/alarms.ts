@@ -1,4 +1,5 @@
-// Shares resource alarms and lost confirms of RabbitMQ through Redis, because only a process that publishes notices them.
+// Shares resource alarms, lost confirms and lost connections of RabbitMQ through Redis, because only the affected process
+// notices them.
 import { inBackground } from '../../../base/async/service.js';
 import type { Bus, BusState } from '../../../base/bus/port.js';
 import type { ExpiringStore } from '../../../base/expiring.js';
@@ -11,8 +12,9 @@ export type Alarms = ExpiringStore<true | FailedPublish>;
 export interface FailedPublish {
   /** The instance that got no confirm. */
   readonly process: string;
-  readonly exchange: string;
-  readonly routingKey: string;
+  /** Both are unset if it has no connection. */
+  readonly exchange?: string;
+  readonly routingKey?: string;
 }
 
 const BROKER = 'broker';
@@ -22,7 +24,7 @@ const KEPT_MS = 15_000;
 /** Longer than the timeout of the next attempt. */
 const FAILED_PUBLISH_KEPT_MS = 25_000;
 
-/** Keeps the record while the connection of this process is blocked, or its publishes time out. */
+/** Keeps the record while the connection of this process is blocked or lost, or its publishes time out. */
 export function recordAlarms(
   { bus, alarms, clock }: { bus: Bus; alarms: Alarms; clock: Clock },
   emitter: Emitter,
@@ -36,8 +38,19 @@ export function recordAlarms(
     cancelNext = isBlocked ? clock.after(RECORD_EVERY_MS, update, 'poll') : undefined;
     inBackground(emitter, 'record an alarm', isBlocked ? alarms.put(BROKER, true, KEPT_MS) : alarms.delete(BROKER));
   };
-  const unsubscribe = bus.onState(update);
+  let cancelCheck: Cancel | undefined;
+  const checkLater = (): void => {
+    cancelCheck?.();
+    if (bus.state !== 'connecting') return;
+    cancelCheck = clock.after(RECORD_EVERY_MS, recordLoss, 'poll');
+  };
+  const recordLoss = (): void => {
+    inBackground(emitter, 'record an alarm', alarms.put(PUBLISHER, { process }, 2 * RECORD_EVERY_MS));
+    checkLater();
+  };
+  const subscriptions = [bus.onState(update), bus.onState(checkLater)];
   update();
+  checkLater();
   let recordsAt = Number.NEGATIVE_INFINITY;
   const stopRecording = bus.onConfirmTimeout?.(({ exchange, routingKey }) => {
     if (clock.monotonic() < recordsAt) return;
@@ -50,7 +63,8 @@ export function recordAlarms(
   });
   return () => {
     stopRecording?.();
-    unsubscribe();
+    for (const unsubscribe of subscriptions) unsubscribe();
+    cancelCheck?.();
     cancelNext?.();
   };
 }
@@ -62,5 +76,5 @@ export const brokerStateOf = (state: BusState): BrokerState =>
 export const withAlarm = async (connection: BrokerState, alarms: Alarms): Promise<BrokerState> =>
   connection === 'ready' && (await alarms.find(BROKER)) ? 'blocked' : connection;
 
-/** The latest publish of any process that has recently timed out. */
+/** The latest publish of any process that has recently timed out, or that has no connection. */
 export const failedPublish = (alarms: Alarms) => alarms.find(PUBLISHER) as Promise<FailedPublish | undefined>;

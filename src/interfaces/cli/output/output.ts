@@ -46,6 +46,16 @@ export class Output {
     this.result(shown, () => text(shown));
   }
 
+  /** Prints a JSON array like redactedResult(), but holds only one of its items. */
+  async redactedList(items: AsyncIterable<unknown>): Promise<void> {
+    let before = '[';
+    for await (const item of items) {
+      write(1, `${before}\n  ${printableJson(redactPayload(item), 2).replaceAll('\n', '\n  ')}`);
+      before = ',';
+    }
+    write(1, before === '[' ? '[]\n' : '\n]\n');
+  }
+
   /** One item of a stream. */
   item(document: unknown, text: () => string): void {
     writeText(1, this.json ? printableJson(document) : printable(text(), paint));

@@ -86,6 +86,15 @@ async function waitProblems({ outageWaits }: OverviewStores): Promise<ServerProb
 async function publisherProblems({ alarms }: OverviewStores): Promise<ServerProblem[]> {
   const failed = await failedPublish(alarms);
   if (failed === undefined) return [];
+  if (failed.exchange === undefined)
+    return [
+      {
+        check: 'publisher',
+        cause: `Process ${failed.process} has no connection to RabbitMQ`,
+        effect: 'it can neither publish nor receive tasks, replies or events',
+        next: "the process keeps reconnecting; if this persists, run 'muster doctor' on its machine",
+      },
+    ];
   return [
     {
       check: 'publisher',

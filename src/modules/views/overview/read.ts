@@ -105,7 +105,8 @@ export class FleetReader {
         ...breakers.map(({ state }) => state?.by),
       ]),
       ...failures,
-      servers,
+      // An unreachable broker already explains why a process cannot publish.
+      servers: servers.filter(({ check }) => check !== 'publisher' || broker !== 'unreachable'),
       approvals: await pendingApprovals(tasks, asking.tasks),
       // The index also counts expired and withdrawn questions.
       approvalCount: asking.next === undefined ? asking.tasks.length : approvalCount,

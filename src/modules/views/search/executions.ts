@@ -1,4 +1,5 @@
 // Lists executions, newest first. The work for one page is bounded, however much is stored.
+import { inBatches } from '../../../base/in-batches.js';
 import { splitTaskId } from '../../../base/names.js';
 import type { RunCursor, TaskCursor } from '../../../core/queue/task/lookup.js';
 import { hasLabels } from '../../../core/tasks/queries/records.js';
@@ -26,6 +27,8 @@ interface Candidates {
 
 /** The store bounds each of these reads. */
 const MAX_READS = 5;
+/** Each root is read with its parameters, which may be large. */
+const ROOTS_AT_ONCE = 5;
 /** An offset beyond the last task of any run. */
 const END = 2 ** 31;
 const after = ({ at, run }: RunCursor): TaskCursor => ({ at, run, offset: END });
@@ -62,7 +65,9 @@ async function withSourceId(
 }
 
 async function describeWanted(stores: SearchStores, ids: readonly string[], filter: ExecutionFilter) {
-  const found = await Promise.all(ids.map((id) => describeOwn(stores, id, filter.tenant)));
+  const found: (ListedExecution | undefined)[] = [];
+  for (const some of inBatches(ids, ROOTS_AT_ONCE))
+    found.push(...(await Promise.all(some.map((id) => describeOwn(stores, id, filter.tenant)))));
   return found.flatMap((one) =>
     one && (filter.states?.includes(one.state) ?? true) && hasLabels(one.labels, filter.labels) ? [one] : [],
   );

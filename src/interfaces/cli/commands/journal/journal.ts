@@ -89,7 +89,9 @@ function summaryOf(decision: JournalEntry): Details {
 
 /** The changed fields, such as 'concurrency 5 -> 10', or other details. May be truncated; --json prints everything. */
 function changeText({ before, after, changes, actor_label: _, ...rest }: Details): string {
-  const [old = {}, now = {}] = [before, after] as (Details | undefined)[];
+  // The edit of a dead letter records two digests.
+  const fieldsOf = (state: unknown) => (typeof state === 'string' ? { body: state } : (state as Details | undefined));
+  const [old = {}, now = {}]: (Details | undefined)[] = [before, after].map(fieldsOf);
   const differing = [...new Set([...Object.keys(old), ...Object.keys(now)])].map(
     (name) => `${name} ${valueText(old[name])} -> ${valueText(now[name])}`,
   );

@@ -4,6 +4,7 @@ import type { StoreReader } from '../../../../app/stores.js';
 import { describeError } from '../../../../base/errors/describe.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { propertyOf } from '../../../../base/errors/record.js';
+import { inBatches } from '../../../../base/in-batches.js';
 import { TASK_ID_PATTERN } from '../../../../base/names.js';
 import { redactPayload } from '../../../../base/telemetry/redact.js';
 import { formatDuration } from '../../../../base/time/duration.js';
@@ -51,6 +52,7 @@ import { runText, short } from '../run/run.js';
 import { readSelection } from './selection.js';
 
 const MAX_TRACE_ROWS = 200;
+const WHOLE_TASKS_AT_ONCE = 4;
 
 export async function taskList(output: Output, _words: Args, options: Options): Promise<void> {
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', 10_000);
@@ -58,19 +60,28 @@ export async function taskList(output: Output, _words: Args, options: Options): 
   return withStores(async ({ tasks, now }) => {
     const nowMs = await now();
     const filter = filterOf(selectionAt(nowMs));
-    const matching = await findTasks(tasks, { ...filter, limit: limit + 1 });
-    const found = matching.slice(0, limit);
-    output.redactedResult(await tasksWithPaths(tasks, found, filter.tenant), (shown) =>
-      found.length === 0
-        ? 'No tasks found.'
-        : namedTable(
-            ['task', 'capability', 'priority', 'state', 'attempt', 'age', 'agent'],
-            found.map((task) => row(task, nowMs)),
-            shown.map(({ path, source_id }) => path ?? source_id),
-          ),
-    );
+    const matching = await findTasks(tasks, { ...filter, outline: true, limit: limit + 1 });
+    const found = await tasksWithPaths(tasks, matching.slice(0, limit), filter.tenant);
+    if (output.json) await output.redactedList(wholeTasks(tasks, found));
+    else
+      output.redactedResult(found, (shown) =>
+        found.length === 0
+          ? 'No tasks found.'
+          : namedTable(
+              ['task', 'capability', 'priority', 'state', 'attempt', 'age', 'agent'],
+              found.map((task) => row(task, nowMs)),
+              shown.map(({ path, source_id }) => path ?? source_id),
+            ),
+      );
     if (matching.length > limit) output.note('More tasks match. Raise --limit, or add a filter.');
   });
+}
+
+/** A few at a time, since the parsed parameters of all may not fit into memory. Omits those deleted meanwhile. */
+async function* wholeTasks(tasks: StoreReader['tasks'], outlines: readonly Task[]): AsyncGenerator<Task> {
+  for (const some of inBatches(outlines, WHOLE_TASKS_AT_ONCE))
+    for (const [i, task] of (await Promise.all(some.map(({ id }) => tasks.find(id)))).entries())
+      if (task !== undefined) yield { ...task, path: some[i]!.path };
 }
 
 export async function taskReady(output: Output, _words: Args, options: Options): Promise<void> {
