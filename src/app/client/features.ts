@@ -145,6 +145,7 @@ export const FEATURES = {
     const { Sessions } =
       require('../../modules/collaboration/sessions/client.js') as typeof import('../../modules/collaboration/sessions/client.js');
     const { task, began } = scope.holder ?? {};
-    return new Sessions(scope.instance, scope.participant, scope.caller, task && `${task}/${began}/`, scope.calls);
+    const { instance, participant, caller: callerContext, calls } = scope;
+    return new Sessions(instance, { participant, callerContext, calls, attempt: task ? `${task}/${began}/` : '' });
   },
 };

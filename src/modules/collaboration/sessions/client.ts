@@ -1,7 +1,7 @@
 // client.sessions: a shared record of findings, questions and proposed actions for agents that investigate together.
 
 import type { z } from 'zod';
-import { type Call, type Calls, directCalls } from '../../../base/calls.js';
+import type { Call, Calls } from '../../../base/calls.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { Forbidden } from '../../../base/errors/http-errors.js';
 import { digestOf } from '../../../base/json/digest.js';
@@ -75,29 +75,23 @@ const DEFAULT_CLAIM_MS = 600_000;
 /** The actor that the journal records for a decision. Default: this client. */
 type JournalOptions = Partial<Decider>;
 
+interface SessionDeps {
+  readonly participant: Participant;
+  readonly callerContext: CallerContext;
+  readonly calls: Calls;
+  /** '<task>/<attempt>/' in a handler, otherwise empty. */
+  readonly attempt: string;
+}
+
 /** Joint investigations, as `client.sessions`. See docs/guides/collaboration.md. */
 export class Sessions {
   readonly #instance: SessionHost;
-  readonly #participant: Participant;
-  readonly #author: string;
-  readonly #attempt: string;
-  readonly #calls: Calls;
-  readonly #callerContext: CallerContext;
+  readonly #deps: SessionDeps;
 
-  /** Use client.sessions. `attempt`: '<task>/<attempt>/' in a handler. */
-  constructor(
-    instance: SessionHost,
-    participant: Participant,
-    callerContext: CallerContext,
-    attempt = '',
-    calls: Calls = directCalls,
-  ) {
-    this.#callerContext = callerContext;
+  /** Use client.sessions. */
+  constructor(instance: SessionHost, deps: SessionDeps) {
     this.#instance = instance;
-    this.#participant = participant;
-    this.#author = participant.identity;
-    this.#attempt = attempt;
-    this.#calls = calls;
+    this.#deps = deps;
   }
 
   /**
@@ -128,11 +122,11 @@ export class Sessions {
       ...ownPolicy,
       ...(options.tenant === undefined ? [] : [options.tenant]),
     ];
-    const spec = { name: 'sessions.start', content, by: this.#author };
-    await this.#calls.once(spec, async ({ by }) => {
+    const spec = { name: 'sessions.start', content, by: this.#deps.participant.identity };
+    await this.#deps.calls.once(spec, async ({ by }) => {
       const digest = digestOf([by, topic, context, ...ownPolicy]);
       const { tenant } = owner;
-      const session = { topic, context, digest, focus, policy, tenant, ...marked(this.#callerContext.mark) };
+      const session = { topic, context, digest, focus, policy, tenant, ...marked(this.#deps.callerContext.mark) };
       const answer = await ports.sessions.start(stored, by, session);
       if (answer !== 'started') requireOwn('session', id, await ports.sessions.ownerOf(stored), owner);
       if (answer === 'exists') throw SessionExists(id);
@@ -149,10 +143,11 @@ export class Sessions {
     checkOptions('sessions.join', options, { focus: true });
     const stored = await this.#storedId(id);
     const focus = options.focus === undefined ? undefined : validate(contract.question, options.focus, 'The focus');
-    await this.#calls.once({ name: 'sessions.join', content: [id, focus], by: this.#author }, async ({ by }) => {
-      const caller = { instance: this.#instance, author: by, id: stored };
-      if (focus !== undefined) await markWritten(this.#instance, stored, this.#callerContext);
-      taken(caller, await this.#instance.ports.sessions.join(stored, by, focus), focus);
+    const { calls, participant, callerContext } = this.#deps;
+    await calls.once({ name: 'sessions.join', content: [id, focus], by: participant.identity }, async ({ by }) => {
+      if (focus !== undefined) await markWritten(this.#instance, stored, callerContext);
+      const { joined } = acceptedBy(stored, await this.#instance.ports.sessions.join(stored, by, focus));
+      if (joined) this.#instance.emitter.emit('agent.collab.started', { agent: by, session: stored, focus });
     });
     return this.#session(stored);
   }
@@ -160,10 +155,10 @@ export class Sessions {
   /** Returns a session with its context, participants and open questions, or undefined if it does not exist. */
   async get(id: string): Promise<SessionRecord | undefined> {
     const found = await this.#instance.ports.sessions.find(await this.#storedId(id));
-    const stored = requireOwn('session', id, found, this.#callerContext);
+    const stored = requireOwn('session', id, found, this.#deps.callerContext);
     // The parts of a session are read separately, so the mark in `stored` may be older than they are.
-    if (stored !== undefined && this.#callerContext.isReader)
-      await this.#callerContext.read(await this.#instance.ports.sessions.markOf(stored.id));
+    if (stored !== undefined && this.#deps.callerContext.isReader)
+      await this.#deps.callerContext.read(await this.#instance.ports.sessions.markOf(stored.id));
     return stored && toSession(stored);
   }
 
@@ -174,9 +169,9 @@ export class Sessions {
     const found = await readList(options.limit, async (size, before?: { at: number; id: string }) => {
       const page = await this.#instance.ports.sessions.list(size, before);
       const last = lastOfFull(page, size);
-      return { items: this.#callerContext.visible(page), next: last && { at: last.changedAt, id: last.id } };
+      return { items: this.#deps.callerContext.visible(page), next: last && { at: last.changedAt, id: last.id } };
     });
-    return this.#callerContext.pass(found.map(toSummary));
+    return this.#deps.callerContext.pass(found.map(toSummary));
   }
 
   /** Returns a handle without joining the session. The caller becomes a participant with its first change. */
@@ -192,19 +187,19 @@ export class Sessions {
   }
 
   #ownerNamed(given: string | undefined): Owned {
-    if (given === undefined) return this.#callerContext;
+    if (given === undefined) return this.#deps.callerContext;
     const tenant = validate(limitKey, given, 'The tenant');
-    if ((this.#callerContext.tenant ?? tenant) !== tenant)
+    if ((this.#deps.callerContext.tenant ?? tenant) !== tenant)
       throw InvalidInput('The tenant', "the work of one tenant cannot start a session of another; omit 'tenant'");
     return { tenant };
   }
 
   /** Every use of a session begins here. A task that uses it keeps it from expiring. */
-  async #storedId(id: string, owner: Owned = this.#callerContext): Promise<string> {
+  async #storedId(id: string, owner: Owned = this.#deps.callerContext): Promise<string> {
     validate(contract.sessionId, id, 'The session');
     const { sessions, retention } = this.#instance.ports;
     const stored = await storedName('session', id, owner, (name) => sessions.ownerOf(name));
-    const { task } = this.#callerContext;
+    const { task } = this.#deps.callerContext;
     if (task !== undefined && (await retention.refer(task, [`session:${stored}`])))
       await sessions.applyRetention(stored);
     return stored;
@@ -213,14 +208,14 @@ export class Sessions {
   #checkedPolicy(given: readonly ActionType[] | undefined): readonly ActionType[] | undefined {
     if (given === undefined) return undefined;
     const types = validate(contract.policy, given, 'The types that need approval');
-    const isPerson = !this.#participant.isAgent && this.#callerContext.mark === undefined;
+    const isPerson = !this.#deps.participant.isAgent && this.#deps.callerContext.mark === undefined;
     if (!isPerson && !contract.DEFAULT_POLICY.every((type) => types.includes(type)))
       throw Forbidden("A session in which an action other than 'query' needs no approval", 'an agent cannot start one');
     return contract.ACTION_TYPES.filter((type) => types.includes(type));
   }
 
   #session(id: string): Session {
-    return new Session(this.#instance, this.#participant, this.#callerContext, id, this.#attempt, this.#calls);
+    return new Session(this.#instance, this.#deps, id);
   }
 }
 
@@ -229,27 +224,12 @@ export class Session {
   /** The id of the session. */
   readonly id: string;
   readonly #instance: SessionHost;
-  readonly #participant: Participant;
-  readonly #author: string;
-  readonly #attempt: string;
-  readonly #calls: Calls;
-  readonly #callerContext: CallerContext;
+  readonly #deps: SessionDeps;
 
   /** Use client.sessions. */
-  constructor(
-    instance: SessionHost,
-    participant: Participant,
-    callerContext: CallerContext,
-    id: string,
-    attempt = '',
-    calls: Calls = directCalls,
-  ) {
-    this.#callerContext = callerContext;
+  constructor(instance: SessionHost, deps: SessionDeps, id: string) {
     this.#instance = instance;
-    this.#participant = participant;
-    this.#author = participant.identity;
-    this.#attempt = attempt;
-    this.#calls = calls;
+    this.#deps = deps;
     this.id = id;
   }
 
@@ -317,9 +297,10 @@ export class Session {
     const seconds = validate(contract.claimSeconds, forMs / 1000, 'The time in seconds');
     const asked = { digest: questionDigest(text), text };
     const { sessions, names } = this.#instance.ports;
-    await markWritten(this.#instance, this.id, this.#callerContext);
-    const answer = await sessions.ask(this.id, this.#author, asked, seconds * 1000, this.#attempt + names.name(10));
-    if (await this.#isOwnCompletion(answer)) return { granted: false, question: text, by: this.#author };
+    await markWritten(this.#instance, this.id, this.#deps.callerContext);
+    const by = this.#deps.participant.identity;
+    const answer = await sessions.ask(this.id, by, asked, seconds * 1000, this.#deps.attempt + names.name(10));
+    if (await this.#isOwnCompletion(answer)) return { granted: false, question: text, by };
     const { granted, claim } = this.#taken(answer);
     if (!granted) await this.#readMark();
     return { granted, ...toClaimed(claim) };
@@ -330,7 +311,7 @@ export class Session {
    */
   async release(question: string): Promise<boolean> {
     const digest = questionDigest(validate(contract.question, question, 'The question'));
-    const answer = await this.#instance.ports.sessions.release(this.id, this.#author, digest);
+    const answer = await this.#instance.ports.sessions.release(this.id, this.#deps.participant.identity, digest);
     return !(await this.#isOwnCompletion(answer)) && this.#taken(answer).released;
   }
 
@@ -340,7 +321,7 @@ export class Session {
    */
   async #isOwnCompletion(answer: object | Refusal): Promise<boolean> {
     if (!('outcome' in answer) || answer.outcome !== 'completed') return false;
-    return (await this.#calls.reachedEarlier?.(completionPoint(this.id))) === true;
+    return (await this.#deps.calls.reachedEarlier?.(completionPoint(this.id))) === true;
   }
 
   /**
@@ -387,7 +368,7 @@ export class Session {
     checkOptions('session.propose', options, { useOnce: true });
     const checked = validate(contract.newAction, action, 'The action');
     const { sessions, names } = this.#instance.ports;
-    const user = options.useOnce === true ? `#${names.name(10)}` : this.#participant.task;
+    const user = options.useOnce === true ? `#${names.name(10)}` : this.#deps.participant.task;
     for (;;) {
       const found = await this.#action(await this.#propose(checked, user));
       await this.#readMark();
@@ -400,7 +381,7 @@ export class Session {
   #propose(checked: z.output<typeof contract.newAction>, user: string | undefined): Promise<string> {
     const { type, target, parameters, requires_approval: asks, ask_again: shouldRetry } = checked;
     const { ports, emitter } = this.#instance;
-    const { task } = this.#participant;
+    const { task } = this.#deps.participant;
     // The proposer's request for approval is not part of the action's identity. The field remains for stored digests.
     const same = storable({ type, target, parameters, requires_approval: type === 'modify' }, 'The action');
     const content = { ...same, requires_approval: asks ?? same.requires_approval, ask_again: shouldRetry };
@@ -438,13 +419,13 @@ export class Session {
    * agent or task proposed it.
    */
   async approve(action: string, entry: JournalOptions & { readonly note?: string | undefined } = {}): Promise<Action> {
-    await requireDecider(this.#instance.ports, this.#callerContext, 'session.approve');
+    await requireDecider(this.#instance.ports, this.#deps.callerContext, 'session.approve');
     return this.#decide(action, 'approved', entry.note, entry);
   }
 
   /** Rejects a proposed action. It must not be carried out, and every later action on its target needs approval. */
   async reject(action: string, reason: string, entry: JournalOptions = {}): Promise<Action> {
-    await requireDecider(this.#instance.ports, this.#callerContext, 'session.reject');
+    await requireDecider(this.#instance.ports, this.#deps.callerContext, 'session.reject');
     return this.#decide(action, 'rejected', validate(contract.reason, reason, 'The reason'), entry);
   }
 
@@ -488,7 +469,7 @@ export class Session {
     const once = right && [...new Set(right)];
     const { ports, emitter } = this.#instance;
     await this.#once('complete', [outcome, once], async ({ by }) => {
-      await this.#calls.reach?.(completionPoint(this.id));
+      await this.#deps.calls.reach?.(completionPoint(this.id));
       const digest = digestOf([by, outcome, once]);
       const answer = await ports.sessions.complete(this.id, by, { outcome, right: once, digest });
       if (answer.outcome === 'missing') throw FindingNotFound(this.id, answer.finding);
@@ -506,19 +487,18 @@ export class Session {
    */
   #once<T>(name: string, content: unknown, write: (call: Call) => Promise<T>): Promise<T> {
     const mayVary = name === 'read' || name === 'update' || name === 'replace';
-    return this.#calls.once(
-      { name: `session.${name}`, content: [this.id, content], by: this.#author, target: this.id, mayVary },
-      async (call) => {
-        if (name !== 'read') await markWritten(this.#instance, this.id, this.#callerContext);
-        return write(call);
-      },
-    );
+    const { calls, participant, callerContext } = this.#deps;
+    const spec = { name: `session.${name}`, content: [this.id, content], target: this.id, mayVary };
+    return calls.once({ ...spec, by: participant.identity }, async (call) => {
+      if (name !== 'read') await markWritten(this.#instance, this.id, callerContext);
+      return write(call);
+    });
   }
 
   /** Call it after a read, before the caller gets the data. */
   async #readMark(): Promise<void> {
-    if (this.#callerContext.isReader)
-      await this.#callerContext.read(await this.#instance.ports.sessions.markOf(this.id));
+    if (this.#deps.callerContext.isReader)
+      await this.#deps.callerContext.read(await this.#instance.ports.sessions.markOf(this.id));
   }
 
   async #replace({ by, key }: Call, version: number, context: Readonly<SessionContext>) {
@@ -557,7 +537,7 @@ export class Session {
     const { to } = step;
     await this.#once('move', [id, step], async ({ by }) => {
       const before = await this.#action(id);
-      const { identity, isAgent, task } = this.#participant;
+      const { identity, isAgent, task } = this.#deps.participant;
       const isProposer = [by, identity].includes(before.by) || (task !== undefined && before.task === task);
       if (to === 'approved' && before.status === 'proposed' && isAgent && isProposer) throw OwnAction(this.id, id);
       const answer = await ports.sessions.move(this.id, id, {
@@ -602,28 +582,17 @@ export class Session {
     return stored;
   }
 
-  #taken<A extends { readonly joined: boolean }>(answer: A | Refusal, author = this.#author): A {
-    return taken({ instance: this.#instance, author, id: this.id }, answer);
+  /** Returns the store's result or throws its refusal. Emits an event for a new participant. */
+  #taken<A extends { readonly joined: boolean }>(answer: A | Refusal, agent = this.#deps.participant.identity): A {
+    const accepted = acceptedBy(this.id, answer);
+    if (accepted.joined) this.#instance.emitter.emit('agent.collab.started', { agent, session: this.id });
+    return accepted;
   }
 }
 
 /** Call it before a write. Rejects with SESSION_NOT_FOUND. */
 async function markWritten({ ports }: SessionHost, id: string, { mark }: CallerContext): Promise<void> {
   if (mark !== undefined && !(await ports.sessions.mark(id, mark))) throw SessionNotFound(id);
-}
-
-interface SessionCaller {
-  readonly instance: SessionHost;
-  readonly author: string;
-  readonly id: string;
-}
-
-/** Returns the store's result or throws its refusal. Emits an event for a new participant. */
-function taken<A extends { readonly joined: boolean }>(caller: SessionCaller, answer: A | Refusal, focus?: string): A {
-  const { instance, author, id } = caller;
-  const accepted = acceptedBy(id, answer);
-  if (accepted.joined) instance.emitter.emit('agent.collab.started', { agent: author, session: id, focus });
-  return accepted;
 }
 
 /** Returns the store's result, or throws if the session refused the change. */

@@ -182,8 +182,7 @@ type Hash = Readonly<Record<string, string>>;
 export class SessionStore {
   readonly #redis: Redis;
   readonly #keys: SessionKeys & CoreKeys;
-  readonly #options: { readonly retentionMs?: number };
-  readonly #now: (() => number) | undefined;
+  readonly #options: { readonly retentionMs?: number; readonly now?: (() => number) | undefined };
 
   /** @internal `now`, for tests only: the time for the scripts, in ms. */
   constructor(
@@ -194,7 +193,6 @@ export class SessionStore {
     this.#redis = redis;
     this.#keys = keys;
     this.#options = options;
-    this.#now = options.now;
   }
 
   get #retentionMs(): number {
@@ -202,7 +200,7 @@ export class SessionStore {
   }
 
   #run(name: keyof typeof scripts, id: string, by: string, args: readonly Argument[]): Promise<Reply> {
-    const now = this.#now?.() ?? '';
+    const now = this.#options.now?.() ?? '';
     return runScript(this.#redis, scripts[name], [this.#keys.prefix, now, this.#retentionMs, id, by, ...args]);
   }
 
@@ -389,11 +387,7 @@ export class SessionStore {
   complete(
     id: string,
     by: string,
-    {
-      outcome,
-      right,
-      digest,
-    }: { readonly outcome: string; readonly right?: readonly string[] | undefined; readonly digest: string },
+    end: { readonly outcome: string; readonly right?: readonly string[] | undefined; readonly digest: string },
   ): Promise<
     | {
         readonly outcome: 'done';
@@ -405,7 +399,7 @@ export class SessionStore {
     | { readonly outcome: 'missing'; readonly finding: string }
     | Refusal
   > {
-    const args = [outcome, digest, right === undefined ? 0 : 1, (right ?? []).join(' ')];
+    const args = [end.outcome, end.digest, end.right === undefined ? 0 : 1, (end.right ?? []).join(' ')];
     return this.#ask('complete', id, by, args, (reply) => {
       if (reply[0] === 'missing') return { outcome: 'missing' as const, finding: String(reply[1]) };
       const [, isNew, findings, startedAt, participants] = reply;
@@ -542,7 +536,7 @@ export class SessionStore {
   }
 
   async #time(): Promise<number> {
-    return this.#now?.() ?? this.#read(() => serverTime(this.#redis));
+    return this.#options.now?.() ?? this.#read(() => serverTime(this.#redis));
   }
 
   async #all(fill: (all: ChainableCommander) => unknown): Promise<unknown[]> {
@@ -573,29 +567,19 @@ function readEntry<T extends { readonly at: string }>(json: string): T {
 }
 
 function toSummary(id: string, hash: Hash): StoredSummary | undefined {
-  const {
-    topic,
-    started_by,
-    started_at,
-    changed_at,
-    findings = 0,
-    actions = 0,
-    completed_at,
-    tenant,
-    untrusted,
-  } = readHash(SESSION, hash);
-  if (started_at === undefined) return undefined;
+  const stored = readHash(SESSION, hash);
+  if (stored.started_at === undefined) return undefined;
   return {
-    ...marked(untrusted as Untrusted | undefined),
-    ...ownedBy(tenant),
+    ...marked(stored.untrusted as Untrusted | undefined),
+    ...ownedBy(stored.tenant),
     id,
-    topic: topic!,
-    startedBy: started_by!,
-    startedAt: started_at,
-    changedAt: changed_at!,
-    findings,
-    actions,
-    ...(completed_at === undefined ? {} : { completedAt: completed_at }),
+    topic: stored.topic!,
+    startedBy: stored.started_by!,
+    startedAt: stored.started_at,
+    changedAt: stored.changed_at!,
+    findings: stored.findings ?? 0,
+    actions: stored.actions ?? 0,
+    ...(stored.completed_at === undefined ? {} : { completedAt: stored.completed_at }),
   };
 }
 

@@ -139,22 +139,13 @@ export class Threads {
     const { ports, emitter } = this.#instance;
     const id = key === undefined ? ports.names.runId() : idOfKey(key, this.#deps.caller);
     const participants = [...new Set([by, ...spec.with])];
-    const { ticket, type, metadata } = spec;
+    const { subject, task, ticket, type, metadata } = spec;
     const digest = key === undefined ? undefined : digestOf(spec);
-    const outcome = await ports.threads.open({
-      id,
-      participants,
-      subject: spec.subject,
-      ...ownedBy(this.#deps.callerContext.tenant),
-      digest,
-      ...(spec.task === undefined ? {} : { task: spec.task }),
-      ...(ticket === undefined ? {} : { ticket }),
-      ...(type === undefined ? {} : { type }),
-      ...(metadata === undefined ? {} : { metadata }),
-      ...marked(this.#deps.callerContext.mark),
-    });
+    const { tenant, mark } = this.#deps.callerContext;
+    const thread = { id, participants, subject, task, ticket, type, metadata, tenant, digest };
+    const outcome = await ports.threads.open({ ...thread, ...marked(mark) });
     if (outcome === 'conflict') throw IdempotencyConflict(key ?? id);
-    if (spec.task !== undefined) await ports.retention.refer(spec.task, [`thread:${id}`]);
+    if (task !== undefined) await ports.retention.refer(task, [`thread:${id}`]);
     if (outcome === 'opened') {
       emitter.emit('thread.opened', { thread: id, participants });
       emitter.emit('agent.collab.started', { agent: by, session: id, thread: id });

@@ -1,6 +1,7 @@
 // The store of threads and messages. The scripts are in this folder.
 
 import type { Redis } from 'ioredis';
+import { inBatches } from '../../../base/in-batches.js';
 import { digestOf } from '../../../base/json/digest.js';
 import type { Json } from '../../../base/json/value.js';
 import { MAX_PARTICIPANTS, readMessageId } from '../../../base/names.js';
@@ -316,18 +317,16 @@ function toThread(id: string, hash: Hash): StoredThread {
 }
 
 function toMessages(reply: readonly string[]): StoredMessage[] {
-  const messages: StoredMessage[] = [];
-  for (let i = 0; i < reply.length; i += 4) {
-    const [thread, number, text, reads] = reply.slice(i, i + 4) as [string, string, string, string];
+  return Array.from(inBatches(reply, 4), (fields) => {
+    const [thread, number, text, reads] = fields as [string, string, string, string];
     const space = text.indexOf(' ');
     const readBy = JSON.parse(`[${reads}]`) as [by: string, at: number][];
-    messages.push({
+    return {
       thread,
       number: Number(number),
       sentAt: Number(text.slice(0, space)),
       ...(JSON.parse(text.slice(space)) as MessageContent),
       readBy: readBy.map(([by, at]) => ({ by, at })),
-    });
-  }
-  return messages;
+    };
+  });
 }
