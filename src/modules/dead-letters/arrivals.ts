@@ -2,21 +2,16 @@
 // has published and indexed its dead letter (publisher.ts). An unreadable message becomes a dead letter immediately,
 // but is indexed a moment later (indexer.ts).
 
-import type { Bus } from '../../base/bus/port.js';
 import { lettersQueue, malformedQueue } from '../../base/bus/topology.js';
 import { splitTaskId } from '../../base/names.js';
 import { sleep } from '../../base/time/clock.js';
+import type { CorePorts } from '../../core/instance.js';
 import { messagesIn } from '../../core/queue/dead-letters/message.js';
-import type { AgentStore } from '../../core/registry/store.js';
-import type { TaskStore } from '../../core/stores.js';
 import { attributeLetters } from './release-0.1/attribute.js';
 import type { LetterFilter } from './rules/filter.js';
 import type { ScanDeps } from './scan-queue.js';
 
-export interface ArrivalDeps extends ScanDeps {
-  readonly tasks: TaskStore;
-  readonly agents: AgentStore;
-}
+export type ArrivalDeps = ScanDeps & Pick<CorePorts, 'tasks' | 'agents'>;
 
 const POLL_MS = 100;
 /** Managers publish hundreds of dead letters per second. If the count does not fall for this long, they are stalled. */
@@ -56,7 +51,8 @@ export async function waitForLetters(
     onProgress?.(dead.length - count, dead.length),
   );
   if (filter.task !== undefined || filter.run !== undefined || filter.unreadable === false) return unpublished;
-  const unindexed = await waitForZero(deps, () => countReady(bus, lettersQueue(prefix)), signal);
+  const countReady = async () => (await bus.inspect(lettersQueue(prefix)))?.messages ?? 0;
+  const unindexed = await waitForZero(deps, countReady, signal);
   // Unread messages cannot be counted by tenant, and malformed ones have none.
   if (tenant !== undefined) return unpublished;
   // The indexer may still hold the last messages. A difference that persists has another cause: duplicates in the
@@ -94,10 +90,6 @@ async function waitForZero(
     if (left < lowest) [lowest, since] = [left, clock.monotonic()];
   }
   return lowest;
-}
-
-async function countReady(bus: Bus, queue: string): Promise<number> {
-  return (await bus.inspect(queue))?.messages ?? 0;
 }
 
 /** The number of messages in a queue minus its entries in the index. */

@@ -49,11 +49,7 @@ export async function selectByTree(stores: AncestryStores, options: SelectionOpt
       if (left <= 0) break;
       const { waiter, unobserved } = standings[i]!;
       letters.push(letter);
-      if (waiter !== undefined)
-        awaited
-          .set(waiter, awaited.get(waiter) ?? [])
-          .get(waiter)!
-          .push(letter);
+      if (waiter !== undefined) awaited.getOrInsert(waiter, []).push(letter);
       if (letter.superseded !== undefined) continue;
       if (unobserved !== undefined && force === undefined) held.set(letter.id, heldText(unobserved));
       left -= 1;

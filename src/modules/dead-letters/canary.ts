@@ -42,10 +42,7 @@ export async function watchEventEnds(instance: CoreInstance): Promise<EventEnds>
   const { subscribe } =
     require('../../core/messaging/subscriptions/subscribe.js') as typeof import('../../core/messaging/subscriptions/subscribe.js');
   const ends = new Map<string, ReturnType<typeof deferred<End>>>();
-  const entryOf = (id: string) => {
-    if (!ends.has(id)) ends.set(id, deferred<End>());
-    return ends.get(id)!;
-  };
+  const entryOf = (id: string) => ends.getOrInsertComputed(id, () => deferred<End>());
   const onEnd = ({ letter, error }: TopicEvent): void =>
     entryOf(String(letter)).resolve(error === undefined ? 'completed' : { failure: String(error) });
   const { cancel } = await subscribe(instance, ['subscription.replayed'], onEnd, {});

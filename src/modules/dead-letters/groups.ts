@@ -1,14 +1,14 @@
 // Groups dead letters by failure and reports what changed since their capabilities last succeeded. Also counts them by
 // capability, reason and age.
 
-import { addCount } from '../../base/counts.js';
+import { addCount, countOf } from '../../base/counts.js';
 import type { BreakerStore } from '../../core/policies/breakers/redis-store.js';
 import { fleetBreaker, tenantBreaker } from '../../core/policies/breakers/rules.js';
 import { schemaDigest } from '../../core/queue/dead-letters/last-success.js';
 import type { Tally, TallyQuery } from '../../core/queue/dead-letters/store.js';
 import { Ancestry } from '../../core/tasks/replay/ancestry.js';
 import { type LetterDeps, pagesOf } from './find.js';
-import { causesOfCallers, countCallers, type Linked } from './rules/causes.js';
+import { causesOfCallers, type Linked } from './rules/causes.js';
 import type { LetterFilter } from './rules/filter.js';
 import { type CapabilityFacts, groupTallies, type LetterGroup } from './rules/groups.js';
 import { standingsOf } from './superseded.js';
@@ -34,7 +34,7 @@ export async function groupsOf(deps: GroupDeps, filter: LetterFilter, range: Gro
   for (const fingerprint of new Set(stored.map(({ newest }) => newest.fingerprint)))
     if (withCallers.has(fingerprint))
       tallies.push([...(await countLetters(deps, { ...filter, fingerprint }, { except: causes }))]);
-  const callers = countCallers(causes);
+  const callers = countOf(causes.values());
   return groupTallies(tallies.flat(), await readFacts(deps, filter.tenant)).map((group) => ({
     ...group,
     ...(superseded.has(group.fingerprint) && { superseded: superseded.get(group.fingerprint)! }),

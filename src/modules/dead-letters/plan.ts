@@ -102,10 +102,7 @@ function plannerWith(deps: PlannerDeps, read: ReadBodies, agents: readonly Agent
   const pinOf = (task: Task | undefined) => (task?.pinned && !leavesRelease(options.to) ? task.release : undefined);
   const agentsOf = (pin: string | undefined) => agents.filter(({ release }) => pin === undefined || release === pin);
   const checks = new Map<string | undefined, ReturnType<typeof schemaChecks>>();
-  const checkAt = (pin: string | undefined) => {
-    if (!checks.has(pin)) checks.set(pin, schemaChecks(agentsOf(pin)));
-    return checks.get(pin)!;
-  };
+  const checkAt = (pin: string | undefined) => checks.getOrInsertComputed(pin, () => schemaChecks(agentsOf(pin)));
   const offering = (capability: string, pin: string | undefined): number =>
     agentsOf(pin).filter(
       (agent) =>
@@ -139,9 +136,8 @@ function plannerWith(deps: PlannerDeps, read: ReadBodies, agents: readonly Agent
   const runs = new Map<string, Memoized<readonly Task[]>>();
   const revived = async ({ id, run, key, tenant }: Task): Promise<number> => {
     if (key === '') return 0;
-    const tasks = runs.get(run) ?? new Memoized(() => deps.tasks.outlines({ run, limit: MAX_RUN_TASKS }));
-    runs.set(run, tasks);
-    const members = await tasks.get();
+    const read = () => deps.tasks.outlines({ run, limit: MAX_RUN_TASKS });
+    const members = await runs.getOrInsertComputed(run, () => new Memoized(read)).get();
     const dependents = new Set(revivedWith(id, members));
     return members.filter((task) => dependents.has(task.id) && (!options.isOfTenant || task.tenant === tenant)).length;
   };

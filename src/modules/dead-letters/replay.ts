@@ -2,6 +2,7 @@
 // atomic store operation that also invalidates the dead letter, so a replay can be interrupted and restarted at any
 // time.
 
+import type { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
@@ -11,6 +12,7 @@ import { retiredText } from '../../core/queue/task/rules/of-workflow.js';
 import { Ancestry, type AncestryStores } from '../../core/tasks/replay/ancestry.js';
 import { namesTasks, type Selection, type SelectionOptions, selectByTree } from './by-tree.js';
 import { type CanaryEnd, type EventEnds, judgeCanary, type ReplayedLetter } from './canary.js';
+import type { replayed } from './contract.js';
 import {
   addToJournal,
   journalObject,
@@ -47,32 +49,8 @@ export interface ReplayProgress {
   readonly of: number;
 }
 
-export interface RefusedLetter {
-  readonly letter: string;
-  readonly code: string;
-  readonly why: string;
-}
-
-export interface ReplayReport {
-  /** Dead letters that matched, without `superseded`. */
-  readonly selected: number;
-  /** Superseded dead letters that were skipped, if any. One that the filter names is refused instead. */
-  readonly superseded?: number;
-  /** Replayed tasks that wait for a new approval, if any. */
-  readonly awaiting_approval?: number;
-  readonly redriven: number;
-  readonly refused: readonly RefusedLetter[];
-  /** Dead letters that were not attempted. */
-  readonly left: number;
-  /**
-   * aborted: by the signal. canary: the canary failed or timed out. unreachable: the store or the broker became
-   * unavailable.
-   */
-  readonly stopped?: 'aborted' | 'canary' | 'unreachable';
-  readonly why?: string;
-  readonly canary?: { readonly completed: number; readonly failed: number; readonly undecided: number };
-  readonly duration_ms: number;
-}
+/** `left` lacks tasks that are not indexed yet. A superseded dead letter that the filter names is in `refused`. */
+export type ReplayReport = Omit<z.infer<typeof replayed>, 'coming'>;
 
 /** Dead letters replayed concurrently. */
 const MAX_CONCURRENT_REPLAYS = 64;
@@ -83,7 +61,7 @@ const CANARY_MS = 60_000;
 export class Replay {
   readonly #deps: LetterDeps;
   readonly #options: ReplayOptions;
-  readonly #refused: RefusedLetter[] = [];
+  readonly #refused: ReplayReport['refused'] = [];
   readonly #settled: MessageKey[] = [];
   readonly #ancestry: Ancestry;
   #skipped = 0;

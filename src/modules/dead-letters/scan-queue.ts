@@ -1,17 +1,14 @@
 // Reconciles a dead-letter queue with the index: removes duplicates and the messages of replayed or discarded dead
 // letters, and indexes those that are missing.
 
-import type { Names } from '../../base/time/clock.js';
 import type { Emitter } from '../../core/emitter.js';
+import type { CorePorts } from '../../core/instance.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { isNameless, letterMessage } from '../../core/queue/dead-letters/letter.js';
-import type { DeadLetterStore } from '../../core/queue/dead-letters/store.js';
 import { type QueuedLetter, type WalkDeps, walkQueue } from './walk.js';
 
-export interface ScanDeps extends WalkDeps {
-  readonly letters: DeadLetterStore;
+export interface ScanDeps extends WalkDeps, Pick<CorePorts, 'letters' | 'names'> {
   readonly emitter: Emitter;
-  readonly names: Names;
   readonly prefix: string;
 }
 

@@ -19,19 +19,15 @@ export function schemaChecks(
   agents: readonly AgentRecord[],
 ): (capability: string, payload: unknown) => readonly string[] {
   const checks = new Map<string, readonly Check[]>();
+  const compile = (capability: string): Check[] => {
+    const schemas = agents
+      .filter(({ status }) => status !== 'offline')
+      .flatMap((agent) => agent.capabilities.filter(({ name }) => name === capability))
+      .map(({ parameters }) => JSON.stringify(parameters));
+    return [...new Set(schemas)].map((schema) => untilUnchecked(compileSchema(schema)));
+  };
   return (capability, payload) => {
-    let known = checks.get(capability);
-    if (known === undefined) {
-      const offered = agents.filter(({ status }) => status !== 'offline');
-      const schemas = offered.flatMap((agent) =>
-        agent.capabilities
-          .filter(({ name }) => name === capability)
-          .map(({ parameters }) => JSON.stringify(parameters)),
-      );
-      known = [...new Set(schemas)].map((schema) => untilUnchecked(compileSchema(schema)));
-      checks.set(capability, known);
-    }
-    const problems = known.map((check) => check(payload));
+    const problems = checks.getOrInsertComputed(capability, compile).map((check) => check(payload));
     return problems.length === 0 || problems.some((some) => some.length === 0) ? [] : problems[0]!;
   };
 }

@@ -7,8 +7,9 @@
 // 2. When get() finds nothing, the consumer count shows who holds messages. If only this walk does, it has seen them
 // all. If another process is reading the queue, or the connection is lost, the walk requeues everything and restarts.
 
-import type { Bus, Delivery, IncomingMessage, PulledDelivery, Subscription } from '../../base/bus/port.js';
-import { type Clock, type Random, sleep } from '../../base/time/clock.js';
+import type { Delivery, IncomingMessage, PulledDelivery, Subscription } from '../../base/bus/port.js';
+import { sleep } from '../../base/time/clock.js';
+import type { CorePorts } from '../../core/instance.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { readLetter } from '../../core/queue/dead-letters/letter.js';
 
@@ -38,11 +39,7 @@ export interface VisitResult {
   readonly enough?: boolean;
 }
 
-export interface WalkDeps {
-  readonly bus: Bus;
-  readonly clock: Clock;
-  readonly random: Random;
-}
+export type WalkDeps = Pick<CorePorts, 'bus' | 'clock' | 'random'>;
 
 export interface WalkOptions {
   readonly signal?: AbortSignal | undefined;

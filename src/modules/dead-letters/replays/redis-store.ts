@@ -4,6 +4,7 @@ import type { Redis } from 'ioredis';
 import { readAll } from '../../../base/redis/commands.js';
 import { readHash, recordOf } from '../../../base/redis/fields.js';
 import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
+import type { BackgroundReplay } from './contract.js';
 import { REPLAY, type ReplayKeys } from './keys.js';
 
 /** The progress of a replay, summed over all managers that ran it. */
@@ -16,12 +17,8 @@ export interface ReplayCounts {
 }
 
 /** How a replay ended. */
-export interface ReplayEnd extends ReplayCounts {
-  readonly refusals: readonly { readonly letter: string; readonly code: string; readonly why: string }[];
-  readonly superseded?: number;
-  readonly stopped?: 'by_request' | 'canary' | 'error';
-  readonly why?: string;
-  readonly canary?: { readonly completed: number; readonly failed: number; readonly undecided: number };
+export interface ReplayEnd extends ReplayCounts, Pick<BackgroundReplay, 'superseded' | 'stopped' | 'why' | 'canary'> {
+  readonly refusals: Readonly<BackgroundReplay['refusals']>;
 }
 
 export interface StoredReplay {

@@ -1,5 +1,4 @@
 // Assigns dead callers to the failure group of the task that they have died of, so that one cause is one group.
-import { countOf } from '../../../base/counts.js';
 
 export interface Linked {
   readonly id: string;
@@ -17,9 +16,4 @@ export function causesOfCallers(letters: readonly Linked[]): ReadonlyMap<string,
     for (let id = waiter; id !== undefined && byId.has(id) && !causes.has(id); id = byId.get(id)!.waiter)
       causes.set(id, fingerprint);
   return causes;
-}
-
-/** By fingerprint: the number of callers in its group. */
-export function countCallers(causes: ReadonlyMap<string, string>): ReadonlyMap<string, number> {
-  return countOf(causes.values());
 }

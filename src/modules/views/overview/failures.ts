@@ -2,6 +2,7 @@
 // calls.
 
 import { Memoized } from '../../../base/async/memoized.js';
+import { countOf } from '../../../base/counts.js';
 import type { ErrorRecord } from '../../../base/errors/record.js';
 import { isStoreOutage } from '../../../base/errors/store-outage.js';
 import { splitTaskId } from '../../../base/names.js';
@@ -11,7 +12,7 @@ import { remedyCommand } from '../../../core/tasks/replay/advice.js';
 import type { AncestryStores } from '../../../core/tasks/replay/ancestry.js';
 import { mayBeRefused } from '../../dead-letters/plan.js';
 import { editCommand, needsEdit } from '../../dead-letters/rules/advice.js';
-import { causesOfCallers, countCallers } from '../../dead-letters/rules/causes.js';
+import { causesOfCallers } from '../../dead-letters/rules/causes.js';
 import { callerOf, type Positioned, standingsOf } from '../../dead-letters/superseded.js';
 import type { OverviewReader } from './ports.js';
 import type { FailureGroup } from './rules.js';
@@ -95,7 +96,7 @@ export class Failures {
       const needsPreview = each.instead === undefined && letter !== undefined && (await isRefused?.(letter));
       return { ...each, ...(task?.pinned && { pinnedTo: task.release }), ...(needsPreview && { needsPreview }) };
     };
-    const groups = group(wanted, callers, countCallers(causes));
+    const groups = group(wanted, callers, countOf(causes.values()));
     const failures = [
       ...(await Promise.all(groups.slice(0, MAX_EXAMINED).map(withTask))),
       ...groups.slice(MAX_EXAMINED),
