@@ -4,8 +4,7 @@ import type { Redis } from 'ioredis';
 import { RedisAclRefused } from '../../../base/errors/errors.js';
 import { storeError } from '../../../base/redis/store-errors.js';
 import { systemNames } from '../../../base/time/clock.js';
-import { isAgentUser, isPoolUser } from '../../../core/access/identity.js';
-import type { ApplyOptions } from './apply.js';
+import { type ApplyOptions, surplusTest } from './apply.js';
 import type { Passwords } from './definitions.js';
 import { aclRules, type RedisUser } from './redis-users.js';
 
@@ -56,11 +55,8 @@ export async function planRedis(
         changes.push({ user: user.name, what: `~ password of ${user.name} (${where})`, acl });
     }
     if (!prune) return { changes, differing };
-    const wanted = new Set(users.map(({ name }) => name));
     const there = (await redis.call('ACL', 'USERS')) as string[];
-    const surplus = there.filter(
-      (name) => isAgentUser(prefix, name) && !wanted.has(name) && !(keepsPools && isPoolUser(prefix, name)),
-    );
+    const surplus = there.filter(surplusTest(prefix, users, keepsPools));
     const removals = surplus.map((user) => ({ user, what: `- user ${user} (${where})`, acl: ['DELUSER', user] }));
     return { changes: [...changes, ...removals], differing };
   } catch (error) {

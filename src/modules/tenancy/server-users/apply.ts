@@ -35,6 +35,13 @@ export interface ApplyOptions {
   readonly rotate: boolean;
 }
 
+/** Whether pruning removes the user of this name. */
+export function surplusTest(prefix: string, users: readonly { readonly name: string }[], keepsPools: boolean) {
+  const wanted = new Set(users.map(({ name }) => name));
+  return (name: string): boolean =>
+    isAgentUser(prefix, name) && !wanted.has(name) && !(keepsPools && isPoolUser(prefix, name));
+}
+
 export interface Plan {
   readonly changes: readonly Change[];
   /** Existing users whose password differs from the given one. */
@@ -80,10 +87,7 @@ export async function planAccess(
   }
   await checkPatterns(management, users, changes);
   if (!prune) return { changes, differing };
-  const wanted = new Set(users.map(({ name }) => name));
-  const surplus = [...names.keys()].filter(
-    (name) => isAgentUser(prefix, name) && !wanted.has(name) && !(keepsPools && isPoolUser(prefix, name)),
-  );
+  const surplus = [...names.keys()].filter(surplusTest(prefix, users, keepsPools));
   const removals = surplus.map(
     (user): Change => ({
       user,

@@ -96,7 +96,9 @@ function fullAgent(prefix: string, agent: RosterAgent): BrokerUser {
     ),
     topics: [
       topic(prefix, 'task', `^task\\.${targets}\\.p[0-3]$`, NOTHING),
-      ...requestTopics(prefix, id),
+      // The agent may send requests to any other, and receive its own messages.
+      topic(prefix, 'request', anyKey('request'), `^(${ownKeys('request', [id])}|${BROADCAST_KEY})?$`),
+      topic(prefix, 'reply', anyKey('reply'), `^${ownKeys('reply', [id])}$`),
       topic(prefix, 'event', EVENT, '^event\\.'),
       // The agent receives tasks assigned to it, and cannot assign tasks to others.
       topic(prefix, 'assigned', NOTHING, `^${id}${SUFFIX}$`),
@@ -223,14 +225,6 @@ function withSubscriptions(prefix: string, user: BrokerUser, { subscriptions = [
     read: `${user.read}|${whole(queues, quoted(deliverExchange(prefix)))}`,
     topics: [...topics.values()],
   };
-}
-
-/** The agent may send requests to any other, and receive its own messages. */
-function requestTopics(prefix: string, id: string): readonly TopicRight[] {
-  return [
-    topic(prefix, 'request', anyKey('request'), `^(${ownKeys('request', [id])}|${BROADCAST_KEY})?$`),
-    topic(prefix, 'reply', anyKey('reply'), `^${ownKeys('reply', [id])}$`),
-  ];
 }
 
 function topic(prefix: string, kind: ExchangeKind, write: string, read: string): TopicRight {

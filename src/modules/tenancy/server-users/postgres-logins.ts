@@ -2,8 +2,7 @@
 import { scramSecret } from '../../../base/postgres/password.js';
 import { groupsOf, quoted } from '../../../base/postgres/privileges.js';
 import { list } from '../../../base/wording.js';
-import { isAgentUser, isPoolUser } from '../../../core/access/identity.js';
-import type { ApplyOptions } from './apply.js';
+import { type ApplyOptions, surplusTest } from './apply.js';
 import type { Passwords } from './definitions.js';
 import { change, ifRole, type PostgresChange, type PostgresPlan } from './postgres-change.js';
 import type { PostgresState } from './postgres-state.js';
@@ -70,11 +69,9 @@ function planRemovals(
   { prefix, prune, keepsPools, withoutRole = [] }: LoginOptions,
 ): PostgresPlan[] {
   const { agents } = groupsOf(prefix);
-  const wanted = new Set(users.map(({ name }) => name));
-  const isPruned = (name: string): boolean =>
-    prune && isAgentUser(prefix, name) && !wanted.has(name) && !(keepsPools && isPoolUser(prefix, name));
+  const isSurplus = surplusTest(prefix, users, keepsPools);
   const surplus = [...roles.values()].filter(
-    ({ name, groups }) => groups.includes(agents) && (withoutRole.includes(name) || isPruned(name)),
+    ({ name, groups }) => groups.includes(agents) && (withoutRole.includes(name) || (prune && isSurplus(name))),
   );
   return surplus.map(({ name, isControlled, isUsedHere, isUsedElsewhere }) => {
     const role = quoted(name);
