@@ -10,7 +10,7 @@ import type { RecoveryStore } from '../../../core/ports/recovery/store.js';
 import type { NewTask } from '../../../core/queue/submit/store.js';
 import type { TaskStore } from '../../../core/stores.js';
 import { recoverStep } from '../../../core/workflows/histories/recovery.js';
-import { withConfiguredReads } from './configured.js';
+import { waiting, withConfiguredReads } from './configured.js';
 import { Coordinator } from './coordinator.js';
 import type { RecoveryStores } from './ports.js';
 
@@ -46,16 +46,8 @@ export function unlessPaused(tasks: TaskStore, store: RecoveryStore): TaskStore 
   return overlay(tasks, maintenance(tasks, requireOpen));
 }
 
-function maintenance(tasks: TaskStore, before: () => Promise<unknown>): Partial<TaskStore> {
-  return {
-    pick: (...args) => before().then(() => tasks.pick(...args)),
-    due: (...args) => before().then(() => tasks.due(...args)),
-    release: (...args) => before().then(() => tasks.release(...args)),
-    overdue: (...args) => before().then(() => tasks.overdue(...args)),
-    rescue: (...args) => before().then(() => tasks.rescue(...args)),
-    expire: (...args) => before().then(() => tasks.expire(...args)),
-  };
-}
+const maintenance = (tasks: TaskStore, before: () => Promise<unknown>): Partial<TaskStore> =>
+  waiting(before, tasks, ['pick', 'due', 'release', 'overdue', 'rescue', 'expire']);
 
 function submissions({ tasks, retention }: RecoveryStores, recovery: Coordinator): Partial<TaskStore> {
   const hasKey = ({ orderKey, unique }: NewTask): boolean => (orderKey ?? unique) !== undefined;

@@ -11,14 +11,17 @@ import { restoringTenants } from './tenant-budgets.js';
 
 type Method = (...args: unknown[]) => Promise<unknown>;
 
-/** `store`, with these methods waiting for `before`. */
-function after<Store extends object>(before: () => Promise<unknown>, store: Store, ...names: (keyof Store)[]): Store {
+/** These methods of `store`, each waiting for `before`. */
+export function waiting<Store>(before: () => Promise<unknown>, store: Store, names: (keyof Store)[]): Partial<Store> {
   const methods = names.map((name) => [
     name,
     (...args: unknown[]) => before().then(() => (store[name] as Method)(...args)),
   ]);
-  return overlay(store, Object.fromEntries(methods));
+  return Object.fromEntries(methods);
 }
+
+const after = <Store extends object>(before: () => Promise<unknown>, store: Store, ...names: (keyof Store)[]): Store =>
+  overlay(store, waiting(before, store, names));
 
 /**
  * Also compares the kind at its first use in this process. No check shows a backup that was imported into a running Redis

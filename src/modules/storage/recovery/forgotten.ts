@@ -105,8 +105,5 @@ class Memory {
 
 function cached<T>(read: (id: string) => Promise<T>): (id: string) => Promise<T> {
   const known = new Map<string, Promise<T>>();
-  return (id) => {
-    if (!known.has(id)) known.set(id, read(id));
-    return known.get(id)!;
-  };
+  return (id) => known.getOrInsertComputed(id, read);
 }

@@ -3,21 +3,15 @@
 
 import { inBackground, repeat } from '../../../base/async/service.js';
 import { pausesWork, STAGES } from '../../../core/ports/recovery/contract.js';
-import type { PassProgress, RecoveryStore } from '../../../core/ports/recovery/store.js';
-import type { RecoveryHost } from './ports.js';
-import { RUN_STAGE } from './stages.js';
+import type { PassProgress } from '../../../core/ports/recovery/store.js';
+import { RUN_STAGE, type StageDeps } from './stages.js';
 
 const LEASE_MS = 4000;
 
-export interface PassDeps {
-  /** Its calls bypass the barrier. */
-  readonly instance: RecoveryHost;
-  readonly store: RecoveryStore;
-  readonly partition: number;
+export interface PassDeps extends Omit<StageDeps, 'state'> {
   readonly isManager: boolean;
   /** Otherwise it stops once work may continue. */
   readonly runsAll: boolean;
-  readonly signal: AbortSignal;
 }
 
 /** Returns early if another process holds the pass, or Redis loses data again. */

@@ -22,6 +22,7 @@ import { LostChanges } from './lost-changes.js';
 import type { RecoveryHost } from './ports.js';
 
 export interface StageDeps {
+  /** Its calls bypass the barrier. */
   readonly instance: RecoveryHost;
   readonly store: RecoveryStore;
   readonly partition: number;
