@@ -95,18 +95,14 @@ export async function execute(
   };
 
   const begun = new Map<string, Promise<void>>();
-  const begin = (name: string): Promise<void> => {
-    if (!begun.has(name))
-      begun.set(
-        name,
-        Promise.all(after.get(name)!.map(begin)).then(async () => {
-          const end = await run(name, steps[name]!);
-          hasFailed ||= end.status === 'failed';
-          ends.set(name, end);
-        }),
-      );
-    return begun.get(name)!;
-  };
+  const begin = (name: string): Promise<void> =>
+    begun.getOrInsertComputed(name, () =>
+      Promise.all(after.get(name)!.map(begin)).then(async () => {
+        const end = await run(name, steps[name]!);
+        hasFailed ||= end.status === 'failed';
+        ends.set(name, end);
+      }),
+    );
   await Promise.all(Object.keys(steps).map(begin));
   const reports = Object.entries(steps).map(([step, { task }]) => ({
     plan,

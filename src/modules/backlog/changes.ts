@@ -75,12 +75,7 @@ function scopeCheck({ ports: { tasks } }: CoreInstance, scope: Scope): (task: Ta
   const wholeTrees = new Map<string, Promise<boolean>>();
   return async (task) => {
     const root = rootOfTask(task);
-    if (!wholeTrees.has(root))
-      wholeTrees.set(
-        root,
-        isTreeInScope(tasks, scope, root, () => true),
-      );
-    if (await wholeTrees.get(root)) return false;
+    if (await wholeTrees.getOrInsertComputed(root, () => isTreeInScope(tasks, scope, root, () => true))) return false;
     return !(await isTreeInScope(tasks, scope, root, ({ path }) => path.includes(task.id)));
   };
 }

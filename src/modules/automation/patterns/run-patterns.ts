@@ -106,21 +106,18 @@ class PatternRun {
       Object.fromEntries([...names].map((name) => [name, results.get(name)]));
     const ended = new Map<string, Promise<void>>();
     const after = dependenciesOf(steps);
-    const begin = (name: string): Promise<void> => {
-      const known = ended.get(name);
-      if (known !== undefined) return known;
-      const one = Promise.all(after.get(name)!.map(begin)).then(async () => {
-        const step = steps[name]!;
-        const earlier = resultsOf(ancestors(name, after));
-        const scope = withResults(outer, earlier);
-        const isWanted = step.when === undefined || holds(step.when, scope, this.#truth);
-        const refusal = isWanted ? this.#stops(step, steps, earlier) : undefined;
-        if (refusal !== undefined) throw GateClosed(`${prefix}${name}`, [`approval by '${refusal}'`]);
-        results.set(name, isWanted ? await this.#runStep(`${prefix}${name}`, step, scope) : null);
-      });
-      ended.set(name, one);
-      return one;
-    };
+    const begin = (name: string): Promise<void> =>
+      ended.getOrInsertComputed(name, () =>
+        Promise.all(after.get(name)!.map(begin)).then(async () => {
+          const step = steps[name]!;
+          const earlier = resultsOf(ancestors(name, after));
+          const scope = withResults(outer, earlier);
+          const isWanted = step.when === undefined || holds(step.when, scope, this.#truth);
+          const refusal = isWanted ? this.#stops(step, steps, earlier) : undefined;
+          if (refusal !== undefined) throw GateClosed(`${prefix}${name}`, [`approval by '${refusal}'`]);
+          results.set(name, isWanted ? await this.#runStep(`${prefix}${name}`, step, scope) : null);
+        }),
+      );
     await Promise.all(Object.keys(steps).map(begin));
     return resultsOf(Object.keys(steps));
   }

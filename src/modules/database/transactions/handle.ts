@@ -25,8 +25,7 @@ export async function withHandle<Tx extends object>(
       delete replaced.get(target)?.[member];
       return target;
     }
-    if (!replaced.has(target)) replaced.set(target, Object.create(null));
-    return replaced.get(target)!;
+    return replaced.getOrInsertComputed(target, () => Object.create(null));
   };
   const guarded = <T extends object>(value: T, name?: string | symbol): T => {
     const proxy = new Proxy(value, {

@@ -54,11 +54,8 @@ export class ThroughputCounter extends EventCounter {
     const { clock, names } = this.#deps;
     const now = clock.now();
     const number = Math.floor((atMs > now - KEPT_MS && atMs <= now ? atMs : now) / MINUTE_MS);
-    let minute = this.#minutes.get(number);
-    if (minute === undefined) {
-      minute = { counter: names.name(6), counts: new Map(), changed: new Set(), changedAt: 0 };
-      this.#minutes.set(number, minute);
-    }
+    const newMinute = (): Minute => ({ counter: names.name(6), counts: new Map(), changed: new Set(), changedAt: 0 });
+    const minute = this.#minutes.getOrInsertComputed(number, newMinute);
     minute.changedAt = clock.monotonic();
     const isListed =
       capability !== undefined && (minute.counts.has(capability) || minute.counts.size <= MAX_CAPABILITIES);
