@@ -1,7 +1,8 @@
 // agent(): defines an agent and starts it.
 
+import { reportFailure } from '../../base/async/service.js';
 import { defaultsOption } from '../../base/defaults.js';
-import { errorMessage, propertyOf } from '../../base/errors/record.js';
+import { propertyOf } from '../../base/errors/record.js';
 import { agentName, releaseName } from '../../base/names.js';
 import type { Config } from '../../base/process/config.js';
 import { rosterLoginOf } from '../../base/process/roster-login.js';
@@ -101,10 +102,7 @@ async function serveMetrics(running: RunningAgent, port: number): Promise<() => 
     return (await joinAsAgent(running.instance, port, running)).close;
   } catch (error) {
     // Another process is using the port. The agent continues without metrics.
-    running.instance.emitter.emit('loop.failed', {
-      loop: `metrics on port ${port}`,
-      error: errorMessage(error),
-    });
+    reportFailure(running.instance.emitter, `metrics on port ${port}`, error);
     return nothing;
   }
 }

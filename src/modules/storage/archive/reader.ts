@@ -1,6 +1,7 @@
 // Finds and opens archived trees, and restores one to Redis when something is about to change it.
 
 import { batchedOverSocket } from '../../../base/async/batch.js';
+import { unlessLate } from '../../../base/async/within.js';
 import { Cache } from '../../../base/cache.js';
 import { isStoreOutage } from '../../../base/errors/store-outage.js';
 import { splitTaskId } from '../../../base/names.js';
@@ -162,9 +163,6 @@ async function outputOf(packed: PackedTree | undefined): Promise<{ lines: Output
 }
 
 function withinOrUnavailable<T>(query: Promise<T>, ms: number): Promise<T | 'unavailable'> {
-  return new Promise<T | 'unavailable'>((resolve, reject) => {
-    const cancel = systemClock.after(ms, () => resolve('unavailable'));
-    const onError = (error: unknown): void => (isStoreOutage(error) ? resolve('unavailable') : reject(error));
-    void query.then(resolve, onError).finally(cancel);
-  });
+  const answer = query.catch((error) => (isStoreOutage(error) ? ('unavailable' as const) : Promise.reject(error)));
+  return unlessLate(systemClock, ms, answer, () => 'unavailable' as const);
 }

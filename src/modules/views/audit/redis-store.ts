@@ -8,6 +8,7 @@ import { inBatches } from '../../../base/in-batches.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import { readAll, serverTime } from '../../../base/redis/commands.js';
+import { pairs } from '../../../base/redis/fields.js';
 import { loadScript, type Reply, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../../core/catalog.js';
@@ -186,10 +187,8 @@ export class RedisAuditStore implements AuditStore {
       const scan = (cursor: string) => withStoreErrors(() => this.#redis.zscan(key, cursor, 'COUNT', PAGE));
       for await (const entries of cursorPages(scan)) {
         const confirmed: [string, number][] = [];
-        for (let i = 0; i < entries.length; i += 2) {
-          const at = Number(entries[i + 1]);
-          if (isConfirmed(at)) confirmed.push([entries[i]!, undeferred(at, now)]);
-        }
+        for (const [id, at] of pairs(entries))
+          if (isConfirmed(Number(at))) confirmed.push([id, undeferred(Number(at), now)]);
         if (confirmed.length > 0) yield await this.#unclaimedOf(confirmed, priority);
       }
     }

@@ -4,6 +4,7 @@ import type { Redis } from 'ioredis';
 import { CLASSES } from '../../../base/bus/names.js';
 import { inBatches } from '../../../base/in-batches.js';
 import { writeAll } from '../../../base/redis/commands.js';
+import { pairs } from '../../../base/redis/fields.js';
 import { isInProcess } from '../../../base/redis/in-process.js';
 import { type MemoryUse, memoryOf } from '../../../base/redis/memory.js';
 import { loadScript, type Reply, runScript } from '../../../base/redis/script.js';
@@ -170,10 +171,7 @@ export class RedisOverviewStore implements OverviewStore {
   async newestLetters(limit: number): Promise<readonly LetterAt[]> {
     const { letters } = this.#keys;
     const found = await withStoreErrors(() => this.#redis.zrevrange(letters, 0, limit - 1, 'WITHSCORES'), 'letters');
-    return Array.from({ length: found.length / 2 }, (_, i) => ({
-      id: found[2 * i]!,
-      diedAt: Number(found[2 * i + 1]),
-    }));
+    return Array.from(pairs(found), ([id, diedAt]) => ({ id, diedAt: Number(diedAt) }));
   }
 }
 

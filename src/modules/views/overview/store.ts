@@ -2,9 +2,6 @@
 import type { Deferred } from './deferred.js';
 import type { Fields, NodeMemory, RedisServer } from './server-rules.js';
 
-/** By capability. */
-export type TaskCounts = ReadonlyMap<string, number>;
-
 export interface LetterAt {
   readonly id: string;
   /** ms since 1970. */
@@ -29,7 +26,8 @@ export interface CrashingTask {
 }
 
 export interface Running {
-  readonly counts: TaskCounts;
+  /** By capability. */
+  readonly counts: ReadonlyMap<string, number>;
   /** By instance. Unlike the `in_flight` of an agent, it excludes slots that are only reserved. */
   readonly held: ReadonlyMap<string, number>;
   readonly quiet: readonly QuietAttempt[];
