@@ -111,23 +111,15 @@ class Gateway implements Service {
       };
       this.#subscriptions.push(await bus.consume(queue, { prefetch: PREFETCH }, take));
     };
-    const handling = (name: string, handle: (delivery: Delivery) => Promise<void>) => (delivery: Delivery) =>
-      this.#handle(delivery, name, handle);
+    const report = (delivery: Delivery) => this.#handle(delivery, 'result', () => this.#report(delivery));
+    const park = (delivery: Delivery) => this.#handle(delivery, 'unrouted', () => this.#parked.take(delivery));
+    const rescue = (delivery: Delivery) =>
+      this.#handle(delivery, 'rescue', () => rescueMessage(this.#instance, delivery));
     await waitForAll([
       consume(submitQueue(prefix), (delivery) => this.#takeRun(delivery), true),
-      consume(
-        resultQueue(prefix),
-        handling('result', (delivery) => this.#report(delivery)),
-      ),
-      consume(
-        unroutedQueue(prefix),
-        handling('unrouted', (delivery) => this.#parked.take(delivery)),
-        true,
-      ),
-      consume(
-        rescueQueue(prefix),
-        handling('rescue', (delivery) => rescueMessage(this.#instance, delivery)),
-      ),
+      consume(resultQueue(prefix), report),
+      consume(unroutedQueue(prefix), park, true),
+      consume(rescueQueue(prefix), rescue),
     ]);
   }
 
@@ -135,11 +127,11 @@ class Gateway implements Service {
    * Handles and acknowledges a message. A message that can never be handled is dead-lettered. Retries while Redis or
    * RabbitMQ is unavailable. `name` identifies the queue in logs and dead letters.
    */
-  async #handle(delivery: Delivery, name: string, handle: (delivery: Delivery) => Promise<void>): Promise<void> {
+  async #handle(delivery: Delivery, name: string, handle: () => Promise<void>): Promise<void> {
     const { clock, emitter, bus, prefix, maxPayload, instance, names } = this.#deps;
     while (!delivery.lost && !this.#stopped) {
       try {
-        await handle(delivery);
+        await handle();
         delivery.ack();
         return;
       } catch (error) {

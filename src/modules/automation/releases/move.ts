@@ -28,11 +28,7 @@ export async function moveRelease(
   instance: CoreInstance,
   from: string,
   given: Options,
-  {
-    actor,
-    checker,
-    signal,
-  }: { readonly actor: string; readonly checker: Checker; readonly signal?: AbortSignal | undefined },
+  { actor, checker, signal }: { readonly actor: string; readonly checker: Checker; readonly signal?: AbortSignal },
 ): Promise<MoveReport> {
   validate(releaseName, from, 'The release');
   const options = validate(moveOptions, given, 'The move');

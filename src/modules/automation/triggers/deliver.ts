@@ -261,14 +261,8 @@ async function start(
   task: Extract<Work, { action: 'start' }>['task'],
   incoming: Incoming,
 ): Promise<Acted> {
-  const {
-    receipts,
-    untrusted,
-    cause,
-    isAccepted,
-    traceExtras,
-    traceparent = newTraceparent(instance.ports.random, true),
-  } = incoming;
+  const { receipts, untrusted, cause, isAccepted, traceExtras } = incoming;
+  const traceparent = incoming.traceparent ?? newTraceparent(instance.ports.random, true);
   const reply = await replyFor(instance, trigger, incoming);
   const refusal = await admit(instance, trigger, incoming);
   if (refusal !== undefined && 'outcome' in refusal) return repeated(instance, trigger, refusal.task!, incoming);

@@ -31,6 +31,13 @@ export interface GuestSubmitOptions {
   readonly labels?: Labels | undefined;
 }
 
+/** Of the HTTP request. */
+interface GuestRequest {
+  readonly principal: Principal;
+  readonly traceparent: string;
+  readonly headers?: Readonly<Record<string, unknown>>;
+}
+
 export class Guest {
   /** Such as 'key:a1b2', as in the journal. */
   readonly name: string;
@@ -42,20 +49,7 @@ export class Guest {
   readonly #traceExtras: TraceExtras | undefined;
   readonly #scope: Scope | undefined;
 
-  /** `call`: the HTTP request. */
-  constructor(
-    instance: ExposureHost,
-    protocol: Protocol,
-    {
-      principal,
-      traceparent,
-      headers,
-    }: {
-      readonly principal: Principal;
-      readonly traceparent: string;
-      readonly headers?: Readonly<Record<string, unknown>>;
-    },
-  ) {
+  constructor(instance: ExposureHost, protocol: Protocol, { principal, traceparent, headers }: GuestRequest) {
     this.#instance = instance;
     this.#protocol = protocol;
     this.#traceparent = traceparent;
