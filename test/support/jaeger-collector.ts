@@ -113,7 +113,7 @@ export class JaegerCollector {
   }
 
   otlpSpans(): Span[] {
-    const tags = (list: Decoded[]): Record<string, unknown> =>
+    const tags = (list: Decoded[] = []): Record<string, unknown> =>
       Object.fromEntries(list.map((tag) => [tag.key, Object.values(tag.value)[0]]));
     return this.posts
       .filter((post) => post.path === '/v1/traces')
@@ -127,7 +127,7 @@ export class JaegerCollector {
             name: span.name,
             tags: tags(span.attributes),
             service: tags(resource.resource.attributes)['service.name'] as string,
-            logs: span.events.map((event: Decoded) => event.name),
+            logs: (span.events ?? []).map((event: Decoded) => event.name),
             links: (span.links ?? []).map((link: Decoded) => link.spanId),
             from: Number(BigInt(span.startTimeUnixNano) / 1_000_000n),
             to: Number(BigInt(span.endTimeUnixNano) / 1_000_000n),
