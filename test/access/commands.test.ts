@@ -29,8 +29,8 @@ function commandsOf(file: string): string[] {
   const text = readFileSync(path.join(src, file), 'utf8');
   const called = [...text.matchAll(/redis\.p?call\(\s*'([A-Za-z]+)'/g)].map((match) => match[1]!.toLowerCase());
   if (file.endsWith('.lua')) return called;
-  // A comment that mentions Redis does not make a file one of its clients.
-  if (!/redis|pipeline/i.test(text.replace(/^\s*(\/\/|\/?\*).*$/gm, ''))) return [];
+  // Neither a comment nor the import of a store makes a file a client of Redis.
+  if (!/redis|pipeline/i.test(text.replace(/^\s*(\/\/|\/?\*).*$|redis-store\.js/gm, ''))) return [];
   const methods = [...text.matchAll(/\.([a-z]+)\(/g)].map((match) => match[1]!);
   return methods.filter((name) => known.has(name) && !OTHERS.has(name));
 }

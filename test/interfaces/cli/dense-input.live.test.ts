@@ -1,4 +1,5 @@
 // Valid parameters that take twenty times their size when parsed fit into the heap of the Compose file.
+// As an administrator: the test concerns memory, and one environment serves the manager and the commands.
 import { capability } from '../../../src/core/worker/capability.js';
 import { eventually } from '../../support/eventually.js';
 import { type World, world } from '../../support/world.js';
