@@ -52,9 +52,9 @@ export function start(
   program: readonly string[] = SOURCES,
 ): Started {
   const child = spawn(process.execPath, [...program, ...words], {
-    cwd: FOLDER,
     env: around(environment),
-    ...(uid === undefined ? {} : { uid, gid: uid }),
+    // Node does not start in a folder that its user cannot read.
+    ...(uid === undefined ? { cwd: FOLDER } : { cwd: '/', uid, gid: uid }),
   });
   let out = '';
   let err = '';

@@ -46,7 +46,9 @@ type Copied<T> = unknown extends T
                 ? Set<Copied<Item>>
                 : T extends readonly unknown[]
                   ? CopiedList<T>
-                  : { [Name in keyof T as T[Name] extends AnyFunction ? never : Name]: Copied<T[Name]> };
+                  : { [Name in keyof T as T[Name] extends AnyFunction ? never : Name]: CopiedField<T[Name], Name> };
+/** A UIMessage of the AI SDK is meant to be stored as JSON, although the type of this field admits URLs and buffers. */
+type CopiedField<Value, Name> = Name extends 'runningToolResults' ? Value : Copied<Value>;
 /** Only a tuple is mapped. TypeScript expands a mapped array immediately, which never ends for a recursive type. */
 type CopiedList<T extends readonly unknown[]> = T[number][] extends T
   ? T extends unknown[]
