@@ -93,7 +93,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'no outbox: what was stored and not published is never published',
     seed: 13,
     breaks: ['every task ends', 'clients hear the end'],
-    tampering: lua('lua/due', [`'-inf', now, 'WITHSCORES', 'LIMIT'`, `'-inf', 0, 'WITHSCORES', 'LIMIT'`]),
+    tampering: lua('deliver/due', [`'-inf', now, 'WITHSCORES', 'LIMIT'`, `'-inf', 0, 'WITHSCORES', 'LIMIT'`]),
   },
   {
     name: 'no fence: a settlement counts whatever its token is',
