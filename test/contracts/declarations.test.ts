@@ -13,9 +13,11 @@ it("the declarations of the built package do not need Node's types", () => {
   );
   const options = '--singleThreaded --ignoreConfig --strict --noEmit --target es2023 --module nodenext'.split(' ');
   const tsc = path.join(root, 'node_modules/typescript/bin/tsc');
-  const { stdout, status } = spawnSync(process.execPath, [tsc, ...options, ...files], {
+  const { stdout, status } = spawnSync(process.execPath, [tsc, ...options, '--listFiles', ...files], {
     cwd: aFolder(),
     encoding: 'utf8',
   });
-  expect({ status, stdout }).toEqual({ status: 0, stdout: '' });
+  // This checkout has Node's types, so a package that refers to them would compile here.
+  const problems = stdout.split('\n').filter((line) => /error TS|@types\/node\/index/.test(line));
+  expect({ status, problems }).toEqual({ status: 0, problems: [] });
 }, 120_000);

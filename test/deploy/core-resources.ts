@@ -33,7 +33,7 @@ function fieldsOf(file: string): Fields {
 
 function placeOf(file: string, from: string): string {
   const path = from.startsWith('.') ? join(dirname(file), from) : join(PACKAGE, '..', from);
-  return `${path}.d.ts`;
+  return `${path.replace(/\.js$/, '')}.d.ts`;
 }
 
 function unknownFields(value: unknown, file: string, path: string): string[] {

@@ -18,6 +18,7 @@ export interface Transport {
 
 const DIRECT: Transport = { request: async (execute) => execute(), push: nextMicrotask };
 
+/** @internal */
 export class EmbeddedConnection extends Redis implements InProcess {
   readonly #server: EmbeddedServer;
   readonly #transport: Transport;

@@ -62,7 +62,7 @@ export class EmbeddedServer {
     return this.#dispatch(words, true);
   }
 
-  /** Throws an error reply. */
+  /** @internal Throws an error reply. */
   evaluate({ source }: Pick<Script, 'path' | 'source'>, args: string[]): Reply {
     this.#keyspace.advanceTo(Math.floor(this.clock.now()));
     interpreter ??= new Interpreter();

@@ -81,6 +81,7 @@ export class RecordedServer extends EmbeddedServer {
     return [...this.#seen.values()].some(({ state }) => !isFinalState(state as StoredState));
   }
 
+  /** @internal */
   override evaluate({ path, source }: Pick<Script, 'path' | 'source'>, args: string[]): Reply {
     try {
       const edited = this.#editedSources.getOrInsertComputed(source, () => this.#edit?.(source, path) ?? source);
