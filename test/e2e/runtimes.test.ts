@@ -84,7 +84,7 @@ it('NestJS provides the client, and closes it', async () => {
     import { MusterModule } from './recipe.js';
     const app = await NestFactory.createApplicationContext(MusterModule, { logger: false });
     const client = app.get(Client);
-    await client.submit('order');
+    await client.cancel(await client.submit('order'));
     await app.close();
     console.log(await client.submit('order').catch(({ code }) => code));`;
   expect(await runRecipe('muster.module.ts', program)).toBe('CLOSED');
