@@ -45,7 +45,9 @@ describe.each(['worker', 'python'])('the %s project', (template) => {
 
   it('passes its type check and its tests', () => run(project, 'npm run typecheck && npm test'));
 
-  it.each(['approv', 'step'])('fails its tests if the await before flow.%s is missing', async (method) => {
+  // A TypeScript workflow waits for a step that its code has not awaited.
+  const methods = template === 'python' ? ['approv', 'step'] : ['approv'];
+  it.each(methods)('fails its tests if the await before flow.%s is missing', async (method) => {
     const file = join(project, template === 'python' ? 'app/tickets.py' : 'src/tickets.ts');
     const code = readFileSync(file, 'utf8');
     writeFileSync(file, code.replace(`await flow.${method}`, `flow.${method}`));
@@ -103,7 +105,7 @@ import { authorize as placeholder } from './placeholder.ts';
 export { LOGIN_NOTICE } from './placeholder.ts';
 export function authorize(request: Request) {
   const user = request.headers.get('cookie')?.match(/user=(\\w+)/)?.[1];
-  return user ? { user } : placeholder(request);
+  return user ? { user, mayDecide: () => true } : placeholder(request);
 }`;
 
 /** The template's script, whose long answer pauses until the test responds to a request. */
