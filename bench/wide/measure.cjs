@@ -66,7 +66,7 @@ async function measureInstallation(world, given, size, rows) {
   const measure = async (face, { name, isWhole = false, isChange = false }, pid, call) => {
     if (!rows.test(`${face} ${name}`)) {
       // Later changes may depend on it.
-      if (isChange && !isWhole) await call();
+      if (isChange) await call();
       return;
     }
     const once = async () => {

@@ -257,6 +257,9 @@ describeWithPostgres('the outbox', () => {
     });
 
     test('any number of rows hold up no other row', async () => {
+      // The statistics of an outbox usually say that it is empty.
+      await app.sql(`INSERT INTO muster.outbox (capability) VALUES ('idle'); DELETE FROM muster.outbox`);
+      await app.sql('ANALYZE muster.outbox');
       await insert(20_000, `'key ' || n`);
       await app.sql(`INSERT INTO muster.outbox (capability, parameters, origin)
         VALUES ('note', '"beside"', '{"baggage": "\\u0000 \\ud800 \\\\u0000"}')`);

@@ -133,6 +133,7 @@ export class OutboxStore {
       const [lock] = await query('SELECT pg_try_advisory_xact_lock(hashtextextended($1, 0)) AS taken', [this.#table]);
       if (lock?.taken !== true) return [];
       return query<ClaimedRow>(
+        // The statistics often say that the table is empty. Without ANY, the join would then read the batch for each row.
         `WITH batch AS (
            SELECT seq, unsure_since, sum(bytes) OVER (ORDER BY seq) - bytes AS bytes_before
            FROM (SELECT seq, bytes, unsure_since ${this.#claimable} LIMIT ${MAX_ROWS}) AS first_rows
@@ -140,7 +141,8 @@ export class OutboxStore {
            UPDATE ${this.#table} AS own
            SET claimed_by = $1, claimed_until = ${NOW} + $2 * interval '1 ms', retry_at = NULL, blocks = NULL,
              unsure_since = coalesce(own.unsure_since, ${NOW})
-           FROM batch WHERE own.seq = batch.seq AND bytes_before < ${MAX_BATCH_BYTES}
+           FROM batch WHERE own.seq = ANY(ARRAY(SELECT seq FROM batch))
+             AND own.seq = batch.seq AND bytes_before < ${MAX_BATCH_BYTES}
            RETURNING own.seq, bytes::float8 AS bytes, created_at AS "createdAt", ${CAPS} AS caps,
              (extract(epoch FROM ${NOW} - batch.unsure_since) * 1000)::float8 AS "unsureMs",
              CASE WHEN bytes <= $3 THEN json_build_object('id', id, 'capability', capability, 'topic', topic,
