@@ -29,4 +29,16 @@ function cpuOf(answers) {
   return Object.fromEntries(entries.filter(([, us]) => us >= 1).map(([name, us]) => [name, Math.round(us)]));
 }
 
-module.exports = { cpuOf, cpuRatio, withCpu };
+/** The medians of a side's rate, and of the CPU time per task of its own processes and the servers. */
+function splitOf(side, answers) {
+  const parts = answers.map(({ rate, cpu }) => {
+    const [agent, manager, publisher] = ['agent', 'manager', 'publisher'].map((role) => cpu[`${side}-${role}`] ?? 0);
+    const rest = cpu.rabbitmq + publisher;
+    return { rate, total: agent + manager + cpu.redis + rest, agent, manager, redis: cpu.redis, rest };
+  });
+  return Object.fromEntries(
+    Object.keys(parts[0]).map((name) => [name, Math.round(median(parts.map((part) => part[name])))]),
+  );
+}
+
+module.exports = { cpuOf, cpuRatio, splitOf, withCpu };

@@ -1,27 +1,36 @@
-// Tasks that another program publishes to the exchange, beside BullMQ, raw amqplib and release 0.4.0. Muster and BullMQ
+// Tasks that another program publishes to the exchange, beside BullMQ, raw amqplib and release 0.6.0. Muster and BullMQ
 // both keep their finished work.
-const { cpuOf, cpuRatio, withCpu } = require('../cpu.cjs');
+const { cpuOf, cpuRatio, splitOf, withCpu } = require('../cpu.cjs');
 const { begunOf, drainRate } = require('../marks.cjs');
 const { now } = require('../measure.cjs');
 const { openPublished, openTriggered, SLOTS } = require('../publishing.cjs');
 const { releaseRoot } = require('../release.cjs');
 const { compared, inTurn } = require('../rounds.cjs');
 
-const RELEASE = '2c92d97cd';
+const RELEASE = '66078be2f';
 const UNCONFIRMED = 100;
 /** For withCpu(): the whole measurement counts. */
 const NO_WARM_UP = { warmMs: 0, ms: 1 };
 
-async function openBaseline(stage, name, file, options) {
+async function openBaseline(stage, name, file, options, publisherFile = file) {
   const agent = await stage.start(`${name}-agent`, file, { ...options, role: 'agent' });
   return {
     name,
-    publisher: await stage.start(`${name}-publisher`, file, { ...options, role: 'client' }),
+    publisher: await stage.start(`${name}-publisher`, publisherFile, { ...options, role: 'client' }),
     agents: [agent],
     join: () => agent.ask('join', SLOTS),
     leave: () => agent.ask('leave'),
   };
 }
+
+/** The publisher is that of Muster's side. */
+async function openFloor({ amqpUrl, redisUrl }, stage, figure) {
+  const options = { amqpUrl, redisUrl, prefix: `${figure}-floor` };
+  return openBaseline(stage, 'floor', 'raw/floor.cjs', options, 'raw/published.cjs');
+}
+
+const openBullmq = ({ redisUrl }, stage) =>
+  openBaseline(stage, 'bullmq', 'peers/bullmq.cjs', { redisUrl, concurrency: SLOTS, keepsFinished: true });
 
 /** The agent is running. From the first publish until the last handler starts. */
 async function live(stage, side, count) {
@@ -52,13 +61,13 @@ async function backlog(stage, side, count) {
 
 /** Measures the sides in turn. Resolves to a function that compares two of them, by name. */
 async function race(world, stage, figure, sides, measure) {
-  const count = world.quick ? 1000 : 10_000;
+  const count = world.quick ? 1000 : 30_000;
   for (const side of sides) {
     // Declares the queues.
     await side.join();
     await side.leave();
     // Node optimizes code only after thousands of calls.
-    await measure(stage, side, count / 2);
+    await measure(stage, side, Math.min(5000, count / 2));
   }
   const rounds = Object.fromEntries(sides.map((side) => [side.name, () => measure(stage, side, count)]));
   const { others, ...answers } = await inTurn(world.quick ? 2 : 3, stage, rounds);
@@ -77,25 +86,36 @@ async function race(world, stage, figure, sides, measure) {
         tasks: count,
         cpu_ratio: cpuRatio(answers[name], answers[baseline]),
         cpu_us: { muster: cpuOf(answers[name]), raw: cpuOf(answers[baseline]) },
+        split: { [name]: splitOf(name, answers[name]), [baseline]: splitOf(baseline, answers[baseline]) },
       },
     });
 }
 
 async function published(world, figure, measure, releaseTarget) {
-  const { amqpUrl, redisUrl } = world;
+  const { amqpUrl } = world;
   const stage = world.stage();
   const sides = [
     await openPublished(world, stage, figure, 'muster'),
     await openPublished(world, stage, figure, RELEASE, releaseRoot(RELEASE)),
-    await openBaseline(stage, 'bullmq', 'peers/bullmq.cjs', { redisUrl, concurrency: SLOTS, keepsFinished: true }),
+    await openBullmq(world, stage),
+    await openFloor(world, stage, figure),
     await openBaseline(stage, 'raw', 'raw/published.cjs', { amqpUrl, prefix: `${figure}-raw` }),
   ];
   const compare = await race(world, stage, figure, sides, measure);
   return [
     compare('muster', 'bullmq', 'BullMQ jobs', 1),
+    compare('muster', 'floor', 'the bare consumer'),
     compare('muster', 'raw', 'raw amqplib', 0.5),
     compare('muster', RELEASE, RELEASE, releaseTarget),
   ];
+}
+
+async function floor(world) {
+  const figure = 'published-floor';
+  const stage = world.stage();
+  const sides = [await openFloor(world, stage, figure), await openBullmq(world, stage)];
+  const compare = await race(world, stage, figure, sides, live);
+  return [compare('floor', 'bullmq', 'BullMQ jobs')];
 }
 
 async function queueTrigger(world) {
@@ -107,7 +127,8 @@ async function queueTrigger(world) {
 }
 
 module.exports = {
-  'published-live': (world) => published(world, 'published-live', live, 1),
-  'published-backlog': (world) => published(world, 'published-backlog', backlog, 2),
+  'published-live': (world) => published(world, 'published-live', live, 1.5),
+  'published-backlog': (world) => published(world, 'published-backlog', backlog, 0.95),
+  'published-floor': floor,
   'queue-trigger': queueTrigger,
 };

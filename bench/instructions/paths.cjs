@@ -34,6 +34,16 @@ const published = {
   settle,
 };
 
+/** An agent receives such a message first, and stores and starts its task in one call. */
+const taken = {
+  async store({ tasks }, id) {
+    const context = contextOf(id, { owner: '', isRestored: true, mergeDigest: 'adopted', claimer: holder });
+    const { ready } = await tasks.submit(newTask(id, { fingerprint: DIGEST }), context, 'adopted', false);
+    return ready.assigned.grant;
+  },
+  settle,
+};
+
 /** A client submits a task. Redis assigns it if the agent has a free slot, and otherwise the agent asks for it. */
 const submitted = (requires) => ({
   store: ({ tasks }, id) => tasks.submit(newTask(id, { requires }), contextOf(id), '', true),
@@ -79,6 +89,7 @@ async function startWorkflow(stores, id) {
 /** `isFull`: the agent has no free slot. */
 const PATHS = {
   published: { stages: published },
+  'published-taken': { stages: taken },
   assigned: { stages: submitted() },
   step: { stages: step, startWorkflow },
   'assigned-tagged': { stages: submitted('gpu') },

@@ -7,6 +7,8 @@ import { sendControl } from '../../core/messaging/requests/send-control.js';
 import type { Instance } from '../instance.js';
 
 export class HeldMessages implements Service {
+  /** Called when a repair asks. */
+  onFlush: (() => void) | undefined;
   readonly #instance: Instance;
   readonly #handling = new Set<Promise<void>>();
   #stopListening: Cancel | undefined;
@@ -32,6 +34,7 @@ export class HeldMessages implements Service {
   }
 
   async #confirm(id: string, to: string): Promise<void> {
+    this.onFlush?.();
     await Promise.all(this.#handling);
     // A manager that stops gives up its deliveries without storing them.
     if (!this.#stopped) await sendControl(this.#instance, to, { type: 'control', command: 'flushed', id });

@@ -1,6 +1,6 @@
 // Another program can publish a task straight to its capability's queue, where Redis does not know it: nobody could see
 // or cancel it until an agent took it. The broker therefore sends a copy to the ingest queue, from which a manager
-// stores the task on arrival (docs/internals/adr/0022).
+// stores the task, unless an agent has done so first (docs/internals/adr/0022).
 //
 // The agent that takes the original stores the task if its claim finds none, and alone dead-letters an invalid one. A
 // copy may therefore be dropped at any time: its task is only stored later.
@@ -10,7 +10,7 @@ import { type Loop, repeat, reportFailure, type Service } from '../../base/async
 import { Turns } from '../../base/async/turns.js';
 import { messageMemory } from '../../base/bus/message-memory.js';
 import { addressOf, plainKey } from '../../base/bus/names.js';
-import type { Delivery, IncomingMessage, Subscription } from '../../base/bus/port.js';
+import type { Delivery, IncomingMessage, Subscription, Topology } from '../../base/bus/port.js';
 import { INGEST_PREFETCH, ingestTopology, ingestTtlMs, taskKey } from '../../base/bus/topology.js';
 import { TopologyMissing } from '../../base/errors/errors.js';
 import { enlist, refusalTime, taskEntry, waitlistFor } from '../../core/policies/backlog/waitlist/entry.js';
@@ -19,10 +19,12 @@ import { toClaim } from '../../core/queue/attempt/claim.js';
 import type { TaskToClaim } from '../../core/queue/attempt/claimed.js';
 import { classOfKey, isInWrongQueue, storeCopy } from '../../core/queue/attempt/store-copy.js';
 import { isWorthRetrying } from '../../core/queue/attempt/store-message.js';
-import { orderedBy } from '../../core/queue/deliver/arrival-order.js';
+import { HEAD_START_MS, orderedBy } from '../../core/queue/deliver/arrival-order.js';
 import { decodeTask } from '../../core/queue/deliver/read-message.js';
 import type { Instance } from '../instance.js';
+import { HeadStart } from './head-start.js';
 import type { HeldMessages } from './held-messages.js';
+import { needlessCopies } from './needless-copies.js';
 
 /** The interval for checking whether an operator has declared the queue, if this manager may not. */
 const MISSING_MS = 30_000;
@@ -35,6 +37,9 @@ class Ingest implements Service {
   readonly #instance: Instance;
   readonly #held: HeldMessages;
   readonly #turns = new Turns();
+  readonly #topology: Topology;
+  readonly #headStart: HeadStart;
+  readonly #isNeedless: (copy: IncomingMessage) => Promise<boolean>;
   readonly #opening: Loop;
   #subscription: Subscription | undefined;
   #stopped = false;
@@ -42,7 +47,13 @@ class Ingest implements Service {
   constructor(instance: Instance, held: HeldMessages) {
     this.#instance = instance;
     this.#held = held;
-    const { ports, emitter } = instance;
+    const { ports, config, emitter } = instance;
+    this.#topology = ingestTopology(config.MUSTER_PREFIX, config.MUSTER_RETENTION_MS);
+    // A copy must not expire while it waits.
+    const intervalMs = Math.min(HEAD_START_MS, ingestTtlMs(config.MUSTER_RETENTION_MS) / 4) / 2;
+    this.#headStart = new HeadStart(instance, this.#topology.queues[0]!.name, intervalMs);
+    this.#isNeedless = needlessCopies(instance);
+    held.onFlush = () => this.#headStart.suspend();
     const options = { clock: ports.clock, emitter, everyMs: MISSING_MS, reportsOnce: true };
     this.#opening = repeat('ingest', () => this.#open(), options);
   }
@@ -54,35 +65,40 @@ class Ingest implements Service {
 
   async #open(): Promise<void> {
     const { ports, config } = this.#instance;
-    const topology = ingestTopology(config.MUSTER_PREFIX, config.MUSTER_RETENTION_MS);
-    const { name } = topology.queues[0]!;
-    await ports.bus.declare(topology);
+    const { name } = this.#topology.queues[0]!;
+    await ports.bus.declare(this.#topology);
     if (config.MUSTER_TOPOLOGY === 'skip' && (await ports.bus.inspect(name)) === undefined)
       throw TopologyMissing(`queue '${name}'`);
     this.#subscription = await ports.bus.consume(name, { prefetch: INGEST_PREFETCH }, (delivery) =>
-      this.#take(delivery),
+      this.#held.add(this.#take(delivery)),
     );
     await (this.#stopped ? this.#subscription.cancel() : this.#opening.stop());
   }
 
   async stop(): Promise<void> {
     this.#stopped = true;
+    this.#headStart.suspend();
     await this.#opening.stop();
     await this.#subscription?.cancel();
   }
 
-  #take(delivery: Delivery): void {
+  /** Never rejects. */
+  async #take(delivery: Delivery): Promise<void> {
     const { ports, config } = this.#instance;
     // With its time in the queue, a copy stays younger than the retention period. An older one could store a task again
     // that has finished and been deleted.
     const giveUpAt = ports.clock.now() + Math.min(MAX_HELD_MS, ingestTtlMs(config.MUSTER_RETENTION_MS) / 2);
-    const take = async (): Promise<void> => {
+    await this.#headStart.wait();
+    if (this.#stopped) return;
+    if (await this.#isNeedless(delivery.message)) return void delivery.ack();
+    await messageMemory(ports.bus).run('ingest', delivery.message, async () => {
       const task = this.#read(delivery.message);
       if (task === undefined) return void delivery.ack();
-      const subjects = [`id ${task.id}`, ...orderedBy(task.message)];
-      return this.#turns.run(subjects, () => this.#handle(task, delivery, giveUpAt));
-    };
-    this.#held.add(messageMemory(ports.bus).run('ingest', delivery.message, take));
+      const ordered = orderedBy(task.message);
+      // The agent that takes such a task waits for this manager.
+      if (ordered.length > 0) this.#headStart.suspend();
+      return this.#turns.run([`id ${task.id}`, ...ordered], () => this.#handle(task, delivery, giveUpAt));
+    });
   }
 
   /** Returns undefined for a message that is left to the agent that takes it. */

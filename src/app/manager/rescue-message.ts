@@ -36,7 +36,8 @@ async function rescuePublished(instance: Instance, delivery: Delivery): Promise<
   const { ports, config, arrivalOrder, taskCommands } = instance;
   const { message } = delivery;
   const read = toClaim(instance, message, decodeTask(message, { maxPayload: config.MUSTER_MAX_PAYLOAD }));
-  const stored = await arrivalOrder.inOrder(read.id, read.message, () => storeDelivery(instance, read, delivery));
+  const stored = (await arrivalOrder.inOrder(read.id, read.message, () => storeDelivery(instance, read, delivery)))
+    ?.task;
   if (stored === undefined) return;
   if (stored.expiresAt !== undefined && stored.expiresAt <= ports.clock.now())
     await taskCommands.expire(stored.id, read.fingerprint);

@@ -14,19 +14,23 @@ interface PendingCall<I, O> {
  */
 const MAX_CONCURRENT_BATCHES = 4;
 
+/** A batch is sent as soon as it has `eager` calls. It grows to `max` only while no further batch may be in flight. */
+export type BatchSize = number | { readonly eager: number; readonly max: number };
+
 /** setImmediate runs after the poll phase, so everything that arrived in one socket read shares a batch. */
 const afterSocketReads = (flush: () => void): void => void setImmediate(flush);
 
 /**
- * Sends calls in order, in batches of up to `maxSize`. If a batch fails, each of its calls rejects with the same error.
+ * Sends calls in order, in batches of up to `size`. If a batch fails, each of its calls rejects with the same error.
  * The default of `defer` also works on a virtual clock and under fake timers. For a socket, see batchedOverSocket().
  */
 export function batched<I, O>(
-  maxSize: number,
+  size: BatchSize,
   send: (items: readonly I[]) => Promise<readonly O[]>,
   concurrency = MAX_CONCURRENT_BATCHES,
   defer = nextMicrotask,
 ): (item: I) => Promise<O> {
+  const { eager, max } = typeof size === 'number' ? { eager: size, max: size } : size;
   const waiting: PendingCall<I, O>[] = [];
   let scheduled = false;
   let inFlight = 0;
@@ -42,7 +46,7 @@ export function batched<I, O>(
   };
   /** Sends batches while at least `minSize` calls are waiting. */
   const sendBatches = (minSize: number): void => {
-    while (waiting.length >= minSize && inFlight < concurrency) void sendSlice(waiting.splice(0, maxSize));
+    while (waiting.length >= minSize && inFlight < concurrency) void sendSlice(waiting.splice(0, max));
   };
   const sendSlice = async (slice: readonly PendingCall<I, O>[]): Promise<void> => {
     inFlight += 1;
@@ -60,11 +64,11 @@ export function batched<I, O>(
     new Promise<O>((resolve, reject) => {
       waiting.push({ item, resolve, reject });
       // Send a full batch now, so that the store works on it while this process prepares the next.
-      sendBatches(maxSize);
+      sendBatches(eager);
       schedule();
     });
 }
 
 /** Like batched(), for calls that always go to another process. */
-export const batchedOverSocket: typeof batched = (maxSize, send, concurrency) =>
-  batched(maxSize, send, concurrency, afterSocketReads);
+export const batchedOverSocket: typeof batched = (size, send, concurrency) =>
+  batched(size, send, concurrency, afterSocketReads);

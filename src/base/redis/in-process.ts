@@ -1,6 +1,6 @@
 // What a store does differently if its server is in this process (embedded/).
 import type { Redis } from 'ioredis';
-import { batched, batchedOverSocket } from '../async/batch.js';
+import { type BatchSize, batched, batchedOverSocket } from '../async/batch.js';
 import type { Argument, Reply, Script } from './script.js';
 
 export interface InProcess {
@@ -16,9 +16,9 @@ export const isInProcess = (redis: Redis): redis is Redis & InProcess => 'evalua
  */
 export function batchedOn<I, O>(
   redis: Redis,
-  maxSize: number,
+  size: BatchSize,
   send: (items: readonly I[]) => Promise<readonly O[]>,
   concurrency?: number,
 ): (item: I) => Promise<O> {
-  return (isInProcess(redis) ? batched : batchedOverSocket)(maxSize, send, concurrency);
+  return (isInProcess(redis) ? batched : batchedOverSocket)(size, send, concurrency);
 }

@@ -46,6 +46,9 @@ async function waitForManagers(instance: CoreInstance, patience: Patience): Prom
   const mayHavePublished = (queue: string) => instance.ports.bus.hasMessageWithout?.(queue, STORED_HEADER) ?? true;
   const queues = [...ingest, submitQueue(prefix), unroutedQueue(prefix)];
   if (!queues.some(mayHavePublished)) return { unstored: 0, unrouted: 0 };
+  // Ends the head start that a manager gives the agents in a burst, during which its queue grows.
+  const unread = await inspectFirst(instance.ports.bus, ingest);
+  if (unread?.messages && unread.consumers > 0) await flush(instance, unread.consumers, patience.signal);
   const [tasks, runs, parked] = await Promise.all([
     waitForQueue(instance, ingest, patience),
     waitForQueue(instance, [submitQueue(prefix)], patience),

@@ -59,10 +59,6 @@ local function is_second_copy(task, holder, attempt, copy)
   return not differ(begun_attempt, attempt) and differ(begun_copy, copy)
 end
 
--- An instance that runs a task needs a lease, because managers reclaim tasks when a lease expires. An instance without
--- one was declared lost while paused, or is dead and its claim arrived late. It gets the already expired lease 1, so
--- managers reclaim its tasks immediately.
-local leased = {}
 local batch = { held = {}, not_ready = {} }
 local ready = {}
 
@@ -187,10 +183,7 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, nonc
     redis.call('HSET', KEY.task(id), TASK.began_with, task.token .. ' ' .. attempt .. ' ' .. copy)
     redis.call('SET', KEY.queued(task.capability), now + QUEUED_MS, 'PX', QUEUED_MS)
   end
-  if not leased[holder] then
-    leased[holder] = true
-    redis.call('ZADD', KEY.instances, 'NX', '1', holder)
-  end
+  require_lease(holder)
   return fingerprint == '' and grant or { 'traced', grant, task.traceparent }
 end
 

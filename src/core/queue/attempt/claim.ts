@@ -4,7 +4,7 @@
 
 import { RETRY_DELAY_MS } from '../../../base/async/retry-call.js';
 import { reportFailure } from '../../../base/async/service.js';
-import { COPY_HEADER, sharedQueueOf } from '../../../base/bus/names.js';
+import { addressOf, COPY_HEADER, sharedQueueOf } from '../../../base/bus/names.js';
 import type { Delivery, IncomingMessage } from '../../../base/bus/port.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { agentOf } from '../../../base/instances.js';
@@ -62,9 +62,8 @@ export interface Claimer {
 }
 
 /**
- * Decodes the task of a delivery. A manager has usually stored a published task, so most are stored here only with
- * `storesFirst`, and otherwise if their claim fails. If there is nothing to claim, settles the delivery and resolves to
- * undefined. Never rejects.
+ * Decodes the task of a delivery. Most published tasks are stored here only with `storesFirst`, and otherwise by their
+ * claim. If there is nothing to claim, settles the delivery and resolves to undefined. Never rejects.
  */
 export async function readTask(
   deps: ClaimDeps,
@@ -84,7 +83,7 @@ export async function readTask(
   }
   while (!delivery.lost) {
     try {
-      return await deps.arrivalOrder.inOrder(task.id, task.message, () => storeDelivery(deps, task, delivery));
+      return (await deps.arrivalOrder.inOrder(task.id, task.message, () => storeDelivery(deps, task, delivery)))?.task;
     } catch (error) {
       if (!(await waitToRetry(deps, error, delivery, claimer))) break;
     }
@@ -107,6 +106,9 @@ export async function claimTask(
   let task = read;
   /** An earlier claim got no response, so the store may have granted it. */
   let isAnswerLost = false;
+  const startsWhenStored = claimer.nonce === undefined && mayStartWhenStored(task, delivery.message);
+  /** Redis probably lacks the task. Otherwise a claim is cheaper, since it does not send the body. */
+  let storesFirst = startsWhenStored && deps.arrivalOrder.isAheadOfManager;
   for (;;) {
     const { id, redelivered, deaths, attempt, copy, message, traceparent, root, hops } = task;
     try {
@@ -117,6 +119,16 @@ export async function claimTask(
       }
       // The connection was lost, so RabbitMQ redelivers the message, possibly to another agent.
       if (delivery.lost) return undefined;
+      if (storesFirst) {
+        const stored = await storeDelivery(deps, task, delivery, startsWhenStored ? holder : undefined);
+        if (stored === undefined) return undefined;
+        if (startsWhenStored) deps.arrivalOrder.isAheadOfManager = stored.isNew;
+        task = stored.task;
+        const grant = stored.ready?.assigned?.grant;
+        if (grant !== undefined) return { grant, message, traceparent: task.traceparent, root: task.root, hops };
+        storesFirst = false;
+        continue;
+      }
       const priority = toClass(message.priority);
       const answer = await tasks.claim({
         id,
@@ -174,9 +186,7 @@ export async function claimTask(
             return undefined;
           }
           // No manager has stored this published message, or Redis has lost the task or deleted it after its retention.
-          const stored = await storeDelivery(deps, task, delivery);
-          if (stored === undefined) return undefined;
-          task = stored;
+          storesFirst = true;
         }
       }
     } catch (error) {
@@ -184,6 +194,14 @@ export async function claimTask(
       if (!(await waitToRetry(deps, error, delivery, claimer))) return undefined;
     }
   }
+}
+
+/** Whether this is a published message for a first attempt, whose task has nothing to acquire before it starts. */
+function mayStartWhenStored(task: TaskToClaim, message: IncomingMessage): boolean {
+  const isFirst = task.attempt === 1 && task.deaths === 0;
+  return (
+    isFirst && task.fingerprint !== undefined && task.message.locks === undefined && addressOf(message) === undefined
+  );
 }
 
 /**

@@ -10,6 +10,14 @@ local is_delivered = {}
 -- By record: the cached workflows that continue under their token (resume-cached.lua).
 local keeps_token = {}
 
+-- An instance that claims a task needs a lease, because managers reclaim tasks when a lease expires. An instance without
+-- one was declared lost while paused, or is dead and its claim arrived late. It gets the already expired lease 1, so
+-- managers reclaim its tasks immediately.
+local leased = {}
+local function require_lease(holder)
+  leased[holder] = leased[holder] or redis.call('ZADD', KEY.instances, 'NX', '1', holder)
+end
+
 -- What keeps a task from starting now. The hook must change nothing. `instance`: nil if no agent is chosen yet.
 -- -> nil | 'refused' if another agent must take it, and whether that should be a free one | a name of the policy's own
 -- @hook obstacle(id, task, instance)

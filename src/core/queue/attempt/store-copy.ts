@@ -12,7 +12,7 @@ import { storeTask } from './store-message.js';
 
 /** The caller must dispatch a ready task that isInWrongQueue(). */
 export const storeCopy = (deps: ClaimDeps, task: TaskToClaim, message: IncomingMessage): ReturnType<typeof storeTask> =>
-  storeTask(deps, task, message, !needsOwnMessage(task.message, message));
+  storeTask(deps, task, message, { hasMessage: !needsOwnMessage(task.message, message) });
 
 export const classOfKey = ({ routingKey }: IncomingMessage) => toClass(priorityOfKey(routingKey));
 

@@ -35,17 +35,26 @@ import { copyOf } from './left-inboxes.js';
 /** How long a refused task waits for a full Redis, or for a manager to waitlist it: one level of the delay ladder. */
 export const DEFERRED_MS = 3200;
 
+export interface StoredTask {
+  readonly task: TaskToClaim;
+  /** No other reader had stored it. */
+  readonly isNew: boolean;
+  /** Set if the new task need not wait. With `assigned`, it has started on the claimer. */
+  readonly ready: ReadyTask | undefined;
+}
+
 /**
  * Stores a task that may not be in Redis: another program published it, or its record was lost or deleted. Resolves to
  * the task as it is stored, or to undefined if another task holds its unique key. Rejects with IDEMPOTENCY_CONFLICT if
- * another task has its id. `hasMessage`: the message is still queued, and the task can start from it.
+ * another task has its id. `hasMessage`: the message is still queued, and the task can start from it. `claimer`: see
+ * SubmitContext.
  */
 export async function storeTask(
   { ports, taskCommands }: ClaimDeps,
   task: TaskToClaim,
   message: IncomingMessage,
-  hasMessage = false,
-): Promise<{ readonly task: TaskToClaim; readonly ready: ReadyTask | undefined } | undefined> {
+  { hasMessage = false, claimer }: { readonly hasMessage?: boolean; readonly claimer?: string | undefined } = {},
+): Promise<StoredTask | undefined> {
   const { otherId, stated, hops, fingerprint, expiresAt, waitlisted } = task;
   const { capability, priority } = task.message;
   const traced = { id: task.id, capability, priority: toClass(priority), attempt: 0 };
@@ -61,7 +70,7 @@ export async function storeTask(
   for (const id of otherId === undefined ? [task.id] : [task.id, otherId]) {
     const root = id === task.id ? task.root : id;
     const adopted = await taskCommands.submissions.adopt(
-      { id, task: valid, stated, kind, hasMessage, publishedIn, fingerprint, reply, waitlisted, expiresInMs },
+      { id, task: valid, stated, kind, hasMessage, publishedIn, fingerprint, reply, waitlisted, expiresInMs, claimer },
       { traceparent, root, hops, isAccepted: isOwn },
     );
     if (adopted.outcome === 'conflict') continue;
@@ -74,10 +83,10 @@ export async function storeTask(
     if (adopted.outcome === 'deduplicated') return undefined;
     const stored = { ...task, id, root, traceparent, isUntraced: false, fingerprint: undefined };
     if (adopted.outcome === 'known')
-      return { task: { ...stored, traceparent: adopted.traceparent ?? traceparent }, ready: undefined };
+      return { task: { ...stored, traceparent: adopted.traceparent ?? traceparent }, isNew: false, ready: undefined };
     // Only the reader that has stored the task exports its span.
     span?.end();
-    return { task: stored, ready: adopted.ready };
+    return { task: stored, isNew: true, ready: adopted.ready };
   }
   throw IdempotencyConflict(task.id);
 }
@@ -97,12 +106,14 @@ export async function storeDelivery(
   deps: ClaimDeps,
   task: TaskToClaim,
   delivery: Delivery,
-): Promise<TaskToClaim | undefined> {
+  claimer?: string,
+): Promise<StoredTask | undefined> {
   try {
-    const stored = await storeTask(deps, task, delivery.message);
+    const stored = await storeTask(deps, task, delivery.message, { claimer });
+    if (stored?.ready?.assigned !== undefined) return stored;
     if (stored !== undefined) {
       const needsNewMessage = await isReplaced(deps, task.message, delivery.message);
-      if (!needsNewMessage) return stored.task;
+      if (!needsNewMessage) return stored;
       if (stored.ready !== undefined) deps.dispatcher.dispatch([stored.ready]);
       else await announceDropped(deps, stored.task.id);
     }

@@ -9,7 +9,9 @@ import { findOrSurvivor } from '../task/merged.js';
 import type { QueueStore } from '../task/store.js';
 
 const POLL_MS = 20;
-const MAX_WAIT_MS = 2000;
+/** The maximum time for which a manager leaves a burst of published tasks to the agents (app/manager/head-start.ts). */
+export const HEAD_START_MS = 2000;
+const MAX_WAIT_MS = HEAD_START_MS + 2000;
 /** After a wait in vain, this process does not wait for this long: no manager may be storing tasks. */
 const IMPATIENT_MS = 60_000;
 
@@ -26,6 +28,8 @@ export function orderedBy({ order_key, unique }: TaskMessage): string[] {
 }
 
 export class ArrivalOrder {
+  /** Whether this process has stored the latest published task that it tried to store, ahead of the manager. */
+  isAheadOfManager = false;
   readonly #ports: Ports;
   readonly #turns = new Turns();
   #impatientUntil = Number.NEGATIVE_INFINITY;

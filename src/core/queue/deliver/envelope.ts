@@ -29,7 +29,10 @@ export function withAddress(task: TaskMessage, address: string | undefined): Tas
 }
 
 /** Messages with the same id and fingerprint are the same task. Others need a comparison of their fields. */
-export function messageFingerprint({ body }: IncomingMessage, { assigned_to, event_source }: TaskMessage): string {
+export function messageFingerprint(
+  { body }: IncomingMessage,
+  { assigned_to, event_source }: Pick<TaskMessage, 'assigned_to' | 'event_source'>,
+): string {
   const envelope = Buffer.from(JSON.stringify([assigned_to, event_source]));
   return hash('sha256', Buffer.concat([envelope, body]), 'base64url').slice(0, 22);
 }

@@ -5,6 +5,7 @@
 
 -- @include core/queue/task/common
 -- @include core/queue/attempt/start
+-- @include core/queue/deliver/old-messages
 -- @lazy debounce
 -- @include base/redis/watermark
 -- @include core/queue/task/run-indexes
@@ -18,6 +19,13 @@ local function write_accepted()
 end
 
 local function is_stored(id) return redis.call('EXISTS', KEY.body(id)) == 1 end
+
+-- Whether any id is the alias of another task (merges.lua). Read once per call.
+local has_aliases
+local function may_be_alias()
+  if has_aliases == nil then has_aliases = redis.call('EXISTS', KEY.merges) == 1 end
+  return has_aliases
+end
 
 -- Merges a submission into the task that holds its unique key.
 -- -> that task | false: the submission needs a task of its own
@@ -42,7 +50,10 @@ local function deduplicate(submission)
   if not survivor then return nil end
   -- The caller refuses a merge into another tenant's task, so its id must not lead there.
   local is_foreign = tenant and (redis.call('HGET', KEY.task(survivor), TASK.tenant) or tenant) ~= tenant
-  if merge_digest and not is_foreign then lazy.merges.record(id, survivor, merge_digest) end
+  if merge_digest and not is_foreign then
+    lazy.merges.record(id, survivor, merge_digest)
+    has_aliases = true
+  end
   return { 'deduplicated', survivor }
 end
 
@@ -66,13 +77,22 @@ local function compare_with_stored(submission)
   return { is_same and 'duplicate' or 'conflict' }
 end
 
+local has_spares
+-- Whether a message outlived a task that has run without it. The claim that follows discards the message.
+local function is_spare_message(id)
+  if has_spares == nil then has_spares = redis.call('EXISTS', KEY.spare) == 1 end
+  return has_spares and redis.call('ZSCORE', KEY.spare, spare_entry(id, 1, 0)) and not is_stored(id)
+end
+
 -- Takes the id of a new task. -> nil | the answer for a submission that does not become a task
 local function take_id(submission, watermark)
   local id, options = submission.id, submission.options
   -- Only a client-chosen id can collide with a run of several tasks, and such a task has a digest.
   local is_run = submission.task.digest and redis.call('EXISTS', KEY.run(id)) == 1
   if is_run then return lazy.compare_with_stored(submission) end
-  local merged = (options.unique or options.merge_digest) and lazy.deduplicate(submission)
+  local is_claimed = submission.taker ~= '' and submission.taker ~= '*'
+  if is_claimed and lazy.is_spare_message(id) then return { 'duplicate', submission.task.traceparent } end
+  local merged = (options.unique or options.merge_digest and may_be_alias()) and lazy.deduplicate(submission)
   if merged then return merged end
   local refusal = lack_of_room(submission, watermark)
   if refusal and not is_stored(id) then return refusal end
@@ -148,17 +168,19 @@ local function store_ready(submission)
   return is_routed and 'routed' or 'ready'
 end
 
--- Starts a new task on an agent with a free slot. -> the answer | nil
-local function assign_new(submission)
-  local task = submission.task
-  local grant, holder = try_start(submission.id, task, nil, batch, submission.fields)
-  return grant and 'running ' .. holder .. ' ' .. task.token .. (task.defaults and ' ' .. task.defaults or '')
+-- Starts a new task for its taker, so that it never enters the indexes of waiting tasks. -> the answer | nil
+local function start_new(submission)
+  local task, claimer = submission.task, submission.taker ~= '*' and submission.taker or nil
+  is_delivered[task] = claimer
+  local grant, holder = try_start(submission.id, task, claimer, batch, submission.fields)
+  if grant and claimer then lazy.require_lease(claimer) end
+  return grant and 'running ' .. holder .. ' ' .. grant
 end
 
 -- `submission`: a result of decode_submission.
 -- -> one of the following. The caller already has the task's data, so the answer omits it:
 --   "ready" | "routed": ready, see routes.lua | "waits" |
---     "running <instance of the assigned agent> <token>[ <TASK.defaults>]": stored
+--     "running <instance of the agent> <grant>": stored
 --   {"duplicate"[, its trace if it has the same fingerprint]}: the same task was already submitted
 --   {"conflict"}: a different task or run has this id
 --   {"deduplicated", id of the task that holds the unique key}
@@ -171,7 +193,7 @@ local function accept(submission, watermark, lineage)
   if refusal then return refusal end
   index_task(submission)
   local state, needs_only_approval = first_wait(submission, lineage)
-  if not state then return submission.is_direct and assign_new(submission) or lazy.store_ready(submission) end
+  if not state then return submission.taker ~= '' and start_new(submission) or lazy.store_ready(submission) end
   lazy.store_waiting(submission.id, state, unpack(submission.fields))
   if needs_only_approval then lazy.ask_for_approval(submission.id, now) end
   return 'waits'

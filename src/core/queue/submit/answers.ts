@@ -1,9 +1,11 @@
 // Decodes the replies of the scripts that accept tasks.
 
 import type { Reply } from '../../../base/redis/script.js';
-import type { Building } from '../task/answers.js';
-import type { Grant, ReadyTask } from '../task/store-types.js';
+import { type Building, grant } from '../task/answers.js';
+import type { ReadyTask } from '../task/store-types.js';
 import type { AboveWatermark, NewTask, Refused, SubmitAnswer, SubmitContext } from './store.js';
+
+const RUNNING = /^running (\S+) (.*)$/s;
 
 /** The reply of watermark.lua. */
 export const fullAnswer = ([, used, max, lossy]: readonly Reply[]): AboveWatermark => ({
@@ -36,22 +38,9 @@ export function submitAnswer(reply: Reply, task: NewTask, context: SubmitContext
   if (task.hasMessage === true) ready.hasMessage = true;
   if (reply === 'routed')
     return { outcome: 'accepted', ready: { ...ready, assignedTo: undefined, leastConnections: true } };
-  const [, holder, token, level] = reply.split(' ');
-  if (holder !== undefined) ready.assigned = { holder, grant: firstGrant(task, Number(token), level) };
+  const [, holder, granted] = RUNNING.exec(reply) ?? [];
+  if (holder !== undefined) ready.assigned = { holder, grant: grant(task.id, granted!) };
   return { outcome: 'accepted', ready };
-}
-
-/** The first attempt of a task that was assigned to an agent at submission. */
-function firstGrant(
-  { id, maxAttempts, deadlineAt, lineage }: NewTask,
-  token: number,
-  level: string | undefined,
-): Grant {
-  const granted: Building<Grant> = { id, attempt: 1, token, failedAttempts: 0, maxAttempts, waitedMs: 0 };
-  if (deadlineAt !== undefined) granted.deadlineAt = deadlineAt;
-  if (level === '1') granted.defaults = '0.3';
-  if (lineage?.untrusted !== undefined) granted.untrusted = lineage.untrusted;
-  return granted;
 }
 
 /** Builds the ready task from the submission, so that the script need not return it. */

@@ -164,8 +164,8 @@ export function acceptedTask(task: NewTask, context: SubmitContext, digest: stri
   option('recheck_ms', task.hasMessage === true ? RECHECK_MS : undefined);
   option('waitlisted_at', task.waitlisted?.since);
   option('is_uncapped', task.waitlisted?.isUncapped ? 1 : undefined);
-  const isDirect = assigns && isAssignable(task);
-  return [task.id, task.body, isDirect ? 1 : '', sent.length, record.length, ...sent, ...record];
+  const taker = context.claimer ?? (assigns && isAssignable(task) ? '*' : '');
+  return [task.id, task.body, taker, sent.length, record.length, ...sent, ...record];
 }
 
 const debounceText = ({ ms, maxWaitMs = 0, tail }: Debounce): string => `${ms} ${maxWaitMs} ${tail}`;

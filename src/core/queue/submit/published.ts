@@ -30,10 +30,12 @@ export interface Published
   readonly kind: 'new' | 'begun' | 'restored' | 'replayed';
   /** The time within which its first attempt must start. */
   readonly expiresInMs?: number | undefined;
+  /** See SubmitContext. */
+  readonly claimer?: string | undefined;
 }
 
 export type Adoption =
-  /** `ready`: the task may start. The caller must dispatch it, unless it has a message. */
+  /** `ready`: the task may start. The caller must dispatch it, unless it has a message or is assigned to the claimer. */
   | { readonly outcome: 'stored'; readonly ready: ReadyTask | undefined }
   /** Another call has stored it, with this trace. */
   | { readonly outcome: 'known'; readonly traceparent: string | undefined }
@@ -88,7 +90,9 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
   }
 
   store({ origin }: Placed, [record]: readonly NewTask[], { watermark }: Entrance): Promise<SubmitAnswer> {
-    return this.#writer.store(record!, origin, { mode: 'published', mergeDigest: this.#mergeDigest(), watermark });
+    const { claimer } = this.#published;
+    const mergeDigest = this.#mergeDigest();
+    return this.#writer.store(record!, origin, { mode: 'published', mergeDigest, watermark, claimer });
   }
 
   /** Covers only what the publisher wrote, because each reader resolves a duration to another time. */

@@ -18,6 +18,7 @@ const scripts = {
   submit: loadScript(FOLDER, 'submit'),
   submitRun: loadScript(FOLDER, 'submit-run'),
   uniqueHolder: loadReader(FOLDER, 'read-unique-holder'),
+  fingerprints: loadScript(FOLDER, 'read-fingerprints'),
   giveUpOrder: loadScript(FOLDER, 'give-up-order'),
   survivorOf: loadReader(FOLDER, 'read-survivor'),
 };
@@ -50,6 +51,10 @@ export function redisNewTasks({ redis, keys, execute }: TaskConnection, { releas
   return {
     submit: (task: NewTask, context: SubmitContext, digest: string, assigns?: boolean) =>
       submit({ task, context, digest, assigns }).then((reply) => submitAnswer(unlessArchived(reply), task, context)),
+
+    async fingerprints(ids) {
+      return ids.length === 0 ? [] : ((await execute(scripts.fingerprints, ids)) as string).split(' ');
+    },
 
     async submitRun(run, context) {
       if (run.append) validateAddition(run.tasks);

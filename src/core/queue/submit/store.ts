@@ -95,6 +95,8 @@ export interface SubmitContext {
   readonly isRestored?: boolean;
   /** Set for new work, to which caps apply too: the percentage of `maxmemory` from which Redis refuses it. */
   readonly watermark?: number | undefined;
+  /** The instance that holds the published message of a standalone task. The task starts there if nothing is in its way. */
+  readonly claimer?: string | undefined;
 }
 
 /** Nothing was stored, because Redis has reached the watermark. */
@@ -164,6 +166,8 @@ export interface NewTaskStore {
    * agent with a free slot.
    */
   submit(task: NewTask, context: SubmitContext, digest: string, assigns?: boolean): Promise<SubmitAnswer>;
+  /** For each id, the fingerprint of the published message from which its task was stored, or '' if there is none. */
+  fingerprints(ids: readonly string[]): Promise<readonly string[]>;
   submitRun(run: NewRun, context: SubmitContext): Promise<SubmitRunAnswer>;
   /** The other task that holds the unique key with this digest, if the task `id` claimed it now. */
   uniqueHolder(id: string, digest: string): Promise<string | undefined>;

@@ -7,7 +7,7 @@ local NO_OPTIONS = {}
 -- ARGV[i..], as written by `acceptedTask` in arguments.ts:
 --   id
 --   body: the message
---   direct: 1 if it may be assigned to an agent with a free slot | ''
+--   taker: the instance that has its message, and claims it | '*': any agent with a free slot | ''
 --   the number of option arguments
 --   the number of record arguments
 -- Options, as name and value, for those that are set:
@@ -23,7 +23,7 @@ local NO_OPTIONS = {}
 -- -> the submission, and the index of the next argument. Its `fields` are the record with the time of submission, and
 --   `task` is the same as a table.
 local function decode_submission(i)
-  local id, body, direct, option_count, field_count = unpack(ARGV, i, i + 4)
+  local id, body, taker, option_count, field_count = unpack(ARGV, i, i + 4)
   local first = i + 5 + option_count
   local following = first + field_count
   local options = option_count == '0' and NO_OPTIONS or {}
@@ -34,7 +34,7 @@ local function decode_submission(i)
   local submission = {
     id = id,
     body = body,
-    is_direct = direct ~= '',
+    taker = taker,
     options = options,
     fields = fields,
     task = to_task(fields),

@@ -35,7 +35,7 @@ export interface SubmitCommands {
   dispatchReleased(answer: SettleAnswer): Promise<void>;
 }
 
-export type Write = Pick<SubmitContext, 'mergeDigest' | 'watermark'> &
+export type Write = Pick<SubmitContext, 'mergeDigest' | 'watermark' | 'claimer'> &
   (
     | {
         readonly mode: 'new';
@@ -93,9 +93,14 @@ export class TaskWriter {
     if (!isPublished) outcomes.expect(task.id);
     // A restored descendant goes through a claim, which checks whether its tree was cancelled.
     const assigns = !isPublished && (isNew || task.lineage?.parent === undefined) && dispatcher.assigns;
+    const { root, hops, maxDescendants } = contextOf(this.deps, task.id, origin, isNew && write.counts);
     const context = {
-      ...contextOf(this.deps, task.id, origin, isNew && write.counts),
       owner: isPublished ? '' : instance,
+      traceparent: origin.traceparent,
+      root,
+      hops,
+      maxDescendants,
+      claimer: write.claimer,
       mergeDigest: write.mergeDigest || undefined,
       watermark: write.watermark,
       isRestored: !isNew,
@@ -104,7 +109,7 @@ export class TaskWriter {
     let answer = await tasks.submit(task, context, digest, assigns);
     // It was accepted before its tree was cancelled. So it is cancelled like its siblings, unless it is detached.
     if (answer.outcome === 'tree_cancelled' && origin.isAccepted)
-      answer = await tasks.submit(task, { ...context, isRestored: true }, digest, false);
+      answer = await tasks.submit(task, { ...context, isRestored: true, claimer: undefined }, digest, false);
     if (answer.outcome === 'accepted') {
       emitter.emit(
         'task.submitted',

@@ -16,10 +16,10 @@ export interface TaskStoreOptions {
 }
 
 /**
- * The maximum number of submissions, claims or settlements per script call. Larger batches make agents, clients and
- * Redis wait for each other; in smaller ones the call overhead dominates.
+ * The number of submissions, claims or settlements per script call. Larger batches make agents, clients and Redis wait
+ * for each other; in smaller ones the call overhead dominates.
  */
-export const BATCH = 25;
+export const BATCH = { eager: 25, max: 75 };
 
 export interface TaskConnection {
   readonly redis: Redis;

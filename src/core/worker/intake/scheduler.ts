@@ -26,6 +26,8 @@ const CHECK_MS = 250;
 /** After a switch to push, a class that had a backlog keeps its turn this long, while its consumers start. */
 const KEEP_TURN_MS = 1000;
 const MAX_PUSH_SURPLUS = 500;
+/** A short task ends sooner than a busy broker replaces its message, since the acknowledgement is a durable write. */
+const SHORT_TASKS_PER_SLOT = 4;
 
 export interface SchedulerDeps {
   readonly clock: Clock;
@@ -114,7 +116,8 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
 
   /** In push mode: how many messages of a queue the agent holds beyond its slots. */
   get pushSurplus(): number {
-    return Math.min(this.capacity, MAX_PUSH_SURPLUS);
+    const perSlot = this.#deps.drain === 'auto' ? SHORT_TASKS_PER_SLOT : 1;
+    return Math.min(this.capacity * perSlot, MAX_PUSH_SURPLUS);
   }
 
   get isStopped(): boolean {

@@ -106,6 +106,7 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     ...routed(router),
     submit: (task, context, ...rest) =>
       withExemptions(router, context.root, task, () => router.of(task.id).submit(task, context, ...rest)),
+    fingerprints: (ids) => router.split(ids, same, (store, some) => store.fingerprints(some)),
     submitRun: (run, context) =>
       withExemptions(router, context.root, run.tasks[0], () => router.of(run.run).submitRun(run, context)),
     settle: async (settlement) => router.of(settlement.id).settle(withoutOthers(settlement)),

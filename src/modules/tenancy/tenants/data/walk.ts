@@ -5,6 +5,7 @@
 
 import { sleep } from '../../../../base/time/clock.js';
 import { isFinal, type Task } from '../../../../core/tasks/contract.js';
+import { waitForIngest } from '../../../backlog/unstored.js';
 import type { TenantHost } from '../ports.js';
 import { removeTenant } from '../remove.js';
 import { hasRelayedCompensations, visitTransactions, visitUndelivered } from './application.js';
@@ -35,6 +36,8 @@ export async function walkTenant(instance: TenantHost, tenant: string, visitor: 
   const visit: Visit = { ...visitor, instance, tenant, data, owns: new Ownership(tenant, ports.tasks, data[0]) };
   const { found, purpose } = visit;
   await checkStores(visit);
+  // A published task has no tenant until it is stored.
+  await waitForIngest(instance, undefined);
 
   await visitKeys(visit);
   await visitSchedules(visit);

@@ -1,0 +1,78 @@
+// A task that an agent stores and starts in one step costs far less than one that a manager has stored as waiting. In a
+// burst, the manager therefore reads the copies of published tasks late, and then finds most of their tasks stored.
+//
+// RabbitMQ does not tell a consumer how old a message is. So the manager counts the copies at intervals, and reads each
+// one interval after it was first counted. Invariant: a copy is held back for at most two intervals from its publication.
+
+import { reportFailure } from '../../base/async/service.js';
+import { INGEST_PREFETCH } from '../../base/bus/topology.js';
+import type { Cancel } from '../../base/time/clock.js';
+import type { Instance } from '../instance.js';
+
+/** This many copies in one interval are a burst. */
+const BURST = INGEST_PREFETCH;
+/** Longer than a repair waits for the ingest queue. */
+const SUSPENDED_MS = 60_000;
+const ALL = Number.POSITIVE_INFINITY;
+
+export class HeadStart {
+  readonly #instance: Pick<Instance, 'ports' | 'emitter'>;
+  readonly #queue: string;
+  readonly #intervalMs: number;
+  /** Copies are numbered in the order of their arrival. This is the latest. */
+  #arrived = 0;
+  /** The latest copy that may be read. ALL outside a burst. */
+  #released = ALL;
+  readonly #held: { readonly copy: number; readonly release: () => void }[] = [];
+  /** Outside a burst: when the current interval began, on the monotonic clock, and the latest copy before it. */
+  #interval = { at: Number.NEGATIVE_INFINITY, after: 0 };
+  #suspendedUntil = Number.NEGATIVE_INFINITY;
+  #cancelTimer: Cancel | undefined;
+
+  constructor(instance: Pick<Instance, 'ports' | 'emitter'>, queue: string, intervalMs: number) {
+    this.#instance = instance;
+    this.#queue = queue;
+    this.#intervalMs = intervalMs;
+  }
+
+  /** Call it when a copy arrives. Resolves when the copy may be read, in the order of the calls. */
+  wait(): Promise<void> {
+    if (this.#released === ALL && this.#isBurst()) this.#nextInterval(this.#arrived, 0);
+    const copy = ++this.#arrived;
+    return copy <= this.#released ? Promise.resolve() : new Promise((release) => this.#held.push({ copy, release }));
+  }
+
+  /** Holds back no copy for a minute. Call it when another process is waiting for this manager. */
+  suspend(): void {
+    this.#suspendedUntil = this.#instance.ports.clock.monotonic() + SUSPENDED_MS;
+    this.#cancelTimer?.();
+    this.#release(ALL);
+  }
+
+  #isBurst(): boolean {
+    const now = this.#instance.ports.clock.monotonic();
+    if (now - this.#interval.at >= this.#intervalMs) this.#interval = { at: now, after: this.#arrived };
+    return this.#arrived - this.#interval.after >= BURST && now >= this.#suspendedUntil;
+  }
+
+  /** Releases the copies up to `counted`, and counts the later ones. Fewer than `min` end the burst after this interval. */
+  #nextInterval(counted: number, min = BURST): void {
+    const { ports, emitter } = this.#instance;
+    let next = ALL;
+    this.#release(counted);
+    if (counted === ALL) return;
+    this.#cancelTimer = ports.clock.after(this.#intervalMs, () => this.#nextInterval(next));
+    ports.bus.inspect(this.#queue).then(
+      (queue) => {
+        const published = this.#arrived + (queue?.messages ?? 0);
+        if (published - counted >= min) next = published;
+      },
+      (error) => reportFailure(emitter, 'ingest', error),
+    );
+  }
+
+  #release(upTo: number): void {
+    this.#released = upTo;
+    while (this.#held.length > 0 && this.#held[0]!.copy <= upTo) this.#held.shift()!.release();
+  }
+}
