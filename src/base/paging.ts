@@ -97,3 +97,7 @@ export const flag = z
   .enum(['true', 'false'])
   .transform((given) => given === 'true')
   .optional();
+
+/** The last item of a full page, after which the next page begins. */
+export const lastOfFull = <T>(items: readonly T[], size: number): T | undefined =>
+  items.length < size ? undefined : items.at(-1);

@@ -1,5 +1,5 @@
 // Reads a list of the SDK page by page. A list that ended silently would leave the caller's remaining work undone.
-import { InvalidInput } from './errors/errors.js';
+import { InvalidInput } from './errors/call-errors.js';
 
 const MAX_PAGE = 1000;
 
@@ -22,7 +22,3 @@ export async function readList<T, Cursor>(limit: number | undefined, read: Pages
   } while (after !== undefined && found.length < wanted);
   return found.slice(0, wanted);
 }
-
-/** The last item of a full page, after which the next page begins. */
-export const lastOfFull = <T>(items: readonly T[], size: number): T | undefined =>
-  items.length < size ? undefined : items.at(-1);

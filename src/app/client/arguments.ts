@@ -5,9 +5,9 @@
 // The compiler requires each method, with its number of parameters, in the tables.
 
 import { types } from 'node:util';
-import { refuseOptions } from '../../base/validation/options.js';
+import { refuseTransaction } from '../../base/validation/options.js';
 import { refusePromise } from '../../base/validation/promises.js';
-import { refuseTransaction } from '../../base/validation/transaction.js';
+import { refuseOptions } from '../../base/validation/surplus.js';
 
 type Method = (...args: never[]) => unknown;
 type MethodName<T> = { [Name in keyof T]: T[Name] extends Method ? Name : never }[keyof T];

@@ -4,14 +4,10 @@
 import { isBrokerFault, isBrokerLimit } from '../net/broker-reasons.js';
 import { defineError } from './muster-error.js';
 
-// Input and size limits. Dead-letter fingerprints hash these four messages and that of MALFORMED, so rewording them
+export { ApiUnavailable, InvalidConfig, InvalidInput, NotSupported } from './call-errors.js';
+
+// Size and time limits. Dead-letter fingerprints hash these three messages and that of MALFORMED, so rewording them
 // splits existing groups.
-export const InvalidInput = defineError(
-  'INVALID_INPUT',
-  { status: 422, retryable: false },
-  (what: string, problems: string) =>
-    `${what} is not valid: ${problems}. Nothing was done with it; correct it and send it again.`,
-);
 export const PayloadTooLarge = defineError(
   'PAYLOAD_TOO_LARGE',
   { status: 413, retryable: false },
@@ -157,11 +153,6 @@ export const Closed = defineError(
   { status: 503, retryable: false },
   (what: string) => `${what} is closed. Nothing was sent; connect again.`,
 );
-export const InvalidConfig = defineError(
-  'INVALID_CONFIG',
-  { status: 500, retryable: false, exit: 'usage' },
-  (problems: string) => `The settings are not valid: ${problems}. Nothing was started; correct them.`,
-);
 export const SecretUnavailable = defineError(
   'SECRET_UNAVAILABLE',
   { status: 503, retryable: true },
@@ -172,17 +163,6 @@ export const PackageMissing = defineError(
   { status: 501, retryable: false },
   (feature: string, name: string, packages: string) =>
     `${feature} needs the package ${name}, an optional dependency that is not installed. Next: npm install ${packages}`,
-);
-export const ApiUnavailable = defineError(
-  'API_UNAVAILABLE',
-  { status: 503, retryable: true },
-  (url: string, why: string) =>
-    `The HTTP API at ${url} is unavailable: ${why}. The call may have been applied. Check the address, and repeat a submission only with the same idempotency key.`,
-);
-export const NotSupported = defineError(
-  'NOT_SUPPORTED',
-  { status: 501, retryable: false },
-  (what: string, instead: string) => `${what}. ${instead}.`,
 );
 export const Malformed = defineError(
   'MALFORMED',

@@ -3,7 +3,7 @@
 // Dead-letter fingerprints hash the messages here, so do not reword them.
 
 /** Deeper values are either cyclic or rejected as too deep. */
-const MAX_DEPTH = 64;
+export const MAX_DEPTH = 64;
 
 interface Loss {
   /** Field names, the innermost first. */
@@ -111,15 +111,6 @@ export const gettersOf = (value: object): string[] =>
   prototypesOf(value).flatMap((at) =>
     Object.entries(Object.getOwnPropertyDescriptors(at)).flatMap(([name, { get }]) => (get ? [name] : [])),
   );
-
-/** Whether a value survives JSON unchanged, apart from undefined properties. */
-export function isJson(value: unknown, depth = 0): boolean {
-  if (typeof value !== 'object' || value === null) return typeof value !== 'undefined' || depth === 0;
-  if (depth > MAX_DEPTH) return false;
-  if (Array.isArray(value)) return value.every((item) => isJson(item, depth + 1));
-  if (isInstance(value)) return false;
-  return Object.values(value).every((item) => item === undefined || isJson(item, depth + 1));
-}
 
 function findCycle(value: unknown, ancestors: readonly unknown[], maxDepth: number): Loss | undefined {
   if (typeof value !== 'object' || value === null || ancestors.length > maxDepth) return undefined;

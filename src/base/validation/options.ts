@@ -1,8 +1,7 @@
 // Checks the option names passed to SDK functions, since in JavaScript a mistyped option would silently have no effect.
 
-import { InvalidInput } from '../errors/errors.js';
+import { InvalidInput, NotSupported } from '../errors/call-errors.js';
 import { type Alternatives, unknownName } from './closest.js';
-import { refuseTransaction } from './transaction.js';
 
 /** Every field of T, so that the compiler reports a missing one. */
 export type NamesOf<T> = Readonly<Record<keyof T, true>>;
@@ -37,9 +36,15 @@ export function checkFilter(of: string, filter: object): void {
     );
 }
 
-/** For an argument behind the last parameter. Array methods pass further arguments too, so only an object literal counts. */
-export function refuseOptions(of: string, argument: unknown): void {
-  const names = (argument as object | undefined)?.constructor?.name === 'Object' ? Object.keys(argument!) : [];
-  if (names.length > 0)
-    throw InvalidInput(`The call of ${of}`, `it takes no options in this position; remove ${names.join(', ')}`);
+/** A transaction of any library has one of these. Data with a field `transaction` has none, since it is JSON. */
+const TRANSACTION_METHODS = ['query', 'execute', 'executeQuery', '$queryRawUnsafe', 'commit', 'savepoint'];
+
+/**
+ * Throws NOT_SUPPORTED if `argument` is an object whose `transaction` is that of a database. A call that ignored it
+ * would take effect despite a rollback.
+ */
+export function refuseTransaction(of: string, argument: unknown): void {
+  const transaction = (argument as { transaction?: Record<string, unknown> } | undefined)?.transaction;
+  if (transaction && TRANSACTION_METHODS.some((name) => typeof transaction[name] === 'function'))
+    throw NotSupported(`${of} cannot join a transaction`, 'Call it after the commit; see docs/guides/database.md');
 }

@@ -1,5 +1,5 @@
 // Recognizes a promise in a place where the code has forgotten an `await`.
-import { InvalidInput } from '../errors/errors.js';
+import { InvalidInput } from '../errors/call-errors.js';
 
 /** Includes the lazy queries of database clients. */
 export const isThenable = (value: unknown): boolean =>

@@ -1,7 +1,7 @@
 // Converts the options of submit() to the fields of a submission. The SDK and `muster/client` both use it, so it may load
 // neither zod nor a module of Node.
 
-import { InvalidInput } from '../../base/errors/errors.js';
+import { InvalidInput } from '../../base/errors/call-errors.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import type { DebounceOptions, SubmitOptions } from './client.js';
 

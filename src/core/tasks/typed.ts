@@ -2,7 +2,7 @@
 import type { z } from 'zod';
 import { dateRestorer } from '../../base/json/dates.js';
 import { checkJson } from '../../base/json/encode.js';
-import { isJson } from '../../base/json/loss.js';
+import { isInstance, MAX_DEPTH } from '../../base/json/loss.js';
 import { validate } from '../../base/validation/validate.js';
 import type { CapabilityContract } from './capability-contract.js';
 
@@ -32,4 +32,13 @@ function fits(schema: z.ZodType, value: unknown): boolean {
     // The schema is asynchronous: the agent checks it.
     return false;
   }
+}
+
+/** Whether a value survives JSON unchanged, apart from undefined properties. */
+function isJson(value: unknown, depth = 0): boolean {
+  if (typeof value !== 'object' || value === null) return typeof value !== 'undefined' || depth === 0;
+  if (depth > MAX_DEPTH) return false;
+  if (Array.isArray(value)) return value.every((item) => isJson(item, depth + 1));
+  if (isInstance(value)) return false;
+  return Object.values(value).every((item) => item === undefined || isJson(item, depth + 1));
 }

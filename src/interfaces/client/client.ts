@@ -1,12 +1,11 @@
 // The methods of `muster/client`. They have the names, results and errors of the SDK's Client.
 
-import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
+import { InvalidInput, NotSupported } from '../../base/errors/call-errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import type { Priority, PriorityInput } from '../../base/priority.js';
 import { readList } from '../../base/read-list.js';
-import { checkFilter, checkOptions } from '../../base/validation/options.js';
+import { checkFilter, checkOptions, refuseTransaction } from '../../base/validation/options.js';
 import { refusePromise } from '../../base/validation/promises.js';
-import { refuseTransaction } from '../../base/validation/transaction.js';
 import type { WaitOptions } from '../../base/waiting.js';
 import { RANDOM_KEY_PREFIX } from '../../base/wire/random-key.js';
 import type { StreamEntry, StreamOptions } from '../../core/data/output/contract.js';

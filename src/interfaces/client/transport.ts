@@ -2,7 +2,7 @@
 //
 // Invariant: a request that may have had an effect is sent again only if it is safe to repeat.
 import { exponentialMs } from '../../base/async/backoff.js';
-import { ApiUnavailable, InvalidConfig, InvalidInput } from '../../base/errors/errors.js';
+import { ApiUnavailable, InvalidConfig, InvalidInput } from '../../base/errors/call-errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { jsonLoss } from '../../base/json/loss.js';
 import { checkOptions } from '../../base/validation/options.js';

@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import * as fc from 'fast-check';
-import { similarNames } from '../../../src/base/validation/closest.js';
+import { similarNames } from '../../../src/base/validation/similar-names.js';
 import { unofferedOf } from '../../../src/core/queue/deliver/rules/unoffered.js';
 import { OfferWatch } from '../../../src/core/queue/deliver/unoffered-warnings.js';
 import { unofferedText } from '../../../src/core/queue/task/events.js';

@@ -1,7 +1,7 @@
 // Selects and orders the agents for a request, based on this process's view of the registry and its in-flight requests.
 
 import { InvalidInput } from '../../../base/errors/errors.js';
-import { similarNames } from '../../../base/validation/closest.js';
+import { similarNames } from '../../../base/validation/similar-names.js';
 import type { CoreInstance } from '../../instance.js';
 import { agentBreaker } from '../../policies/breakers/rules.js';
 import { type AgentRecord, isProcessOf, isReplica, offers } from '../../registry/contract.js';

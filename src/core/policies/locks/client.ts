@@ -3,7 +3,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { onAbort } from '../../../base/async/on-abort.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
-import { lastOfFull, readList } from '../../../base/read-list.js';
+import { lastOfFull } from '../../../base/paging.js';
+import { readList } from '../../../base/read-list.js';
 import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import { currentWork } from '../../context/running-work.js';

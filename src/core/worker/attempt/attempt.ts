@@ -11,7 +11,7 @@ import { splitTaskId } from '../../../base/names.js';
 import { type Priority, toPriority } from '../../../base/priority.js';
 import { type HandlerLog, mutedWhile } from '../../../base/telemetry/handler-log.js';
 import { currentExtras } from '../../../base/telemetry/tracing.js';
-import { refuseOptions } from '../../../base/validation/options.js';
+import { refuseOptions } from '../../../base/validation/surplus.js';
 import type { Await } from '../../../base/waiting.js';
 import type { StepRun } from '../../data/output/segments.js';
 import type { Values } from '../../data/values/values.js';

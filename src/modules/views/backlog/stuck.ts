@@ -6,7 +6,7 @@
 
 import { shellQuote } from '../../../base/shell-quote.js';
 import { isoTime } from '../../../base/time/clock.js';
-import { similarNames } from '../../../base/validation/closest.js';
+import { similarNames } from '../../../base/validation/similar-names.js';
 import { count, list } from '../../../base/wording.js';
 import { isReady as isReadyGroup, tasksIn } from '../../../core/policies/backlog/groups.js';
 import { isReady } from '../../../core/policies/releases/rules.js';

@@ -1,7 +1,7 @@
 // Finds capabilities that tasks need but no agent offers. This is allowed, because an agent may join later, but it is
 // often a typo.
 
-import { similarNames } from '../../../../base/validation/closest.js';
+import { similarNames } from '../../../../base/validation/similar-names.js';
 import type { AgentRecord } from '../../../registry/contract.js';
 import type { Unoffered } from '../../task/events.js';
 

@@ -1,5 +1,5 @@
 // The options of cancel(), in the SDK and the light client.
-import { InvalidInput } from '../../../../base/errors/errors.js';
+import { InvalidInput } from '../../../../base/errors/call-errors.js';
 import { checkOptions } from '../../../../base/validation/options.js';
 
 export interface CancelOptions {

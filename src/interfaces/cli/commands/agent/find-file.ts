@@ -1,7 +1,7 @@
 // Resolves the path of a file with user code.
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
-import { similarNames } from '../../../../base/validation/closest.js';
+import { similarNames } from '../../../../base/validation/similar-names.js';
 import { fileNotRun } from './file-not-run.js';
 
 /** The file's absolute path. Throws FILE_NOT_RUN if it does not exist, suggesting a similar name if possible. */
