@@ -43,7 +43,7 @@ export type { TopicEvent, TopicHandler } from './core/messaging/events/topics.js
 export type { RequestOptions } from './core/messaging/requests/requests.js';
 export type { Strategy } from './core/messaging/requests/rules.js';
 export type { EventRetryPolicy } from './core/messaging/subscriptions/contract.js';
-export { deliveryOf, type EventDelivery } from './core/messaging/subscriptions/handler.js';
+export { deliveryOf, type EventDelivery } from './core/messaging/subscriptions/event-delivery.js';
 export type { Subscribed, SubscribeOptions } from './core/messaging/subscriptions/subscribe.js';
 export { type Topic, type TypedEvent, topic } from './core/messaging/subscriptions/topic.js';
 export type { BreakerOptions } from './core/policies/breakers/dependency-call.js';
@@ -160,6 +160,9 @@ export type { TaskTree, TreeNode, TreeTotals } from './modules/views/tree/contra
 // which would use up the time limit of the first test.
 declare const jest: unknown;
 if (typeof jest !== 'undefined') {
+  require('./app/agent/worker.js');
+  require('./app/client/servers.js');
+  require('./app/instance.js');
   require('./app/memory-stores.js');
   require('./app/manager/manager.js');
   require('./core/workflows/engine/task-steps.js');

@@ -15,7 +15,7 @@ import { redactorFor } from '../../base/telemetry/own-secrets.js';
 import { type Cancel, sleep } from '../../base/time/clock.js';
 import { validate } from '../../base/validation/validate.js';
 import { outsideWork } from '../../core/context/running-work.js';
-import { KeptBroadcasts } from '../../core/messaging/requests/kept-broadcasts.js';
+import type { KeptBroadcasts } from '../../core/messaging/requests/kept-broadcasts.js';
 import { rescueAll } from '../../core/queue/attempt/rescue.js';
 import { recordSuccesses } from '../../core/queue/dead-letters/last-success.js';
 import { whileJoining } from '../../core/queue/deliver/agent-queues.js';
@@ -23,21 +23,22 @@ import { TaskCancelled } from '../../core/queue/task/errors.js';
 import type { RegistryChange } from '../../core/registry/store.js';
 import { type AgentOptions, cardOf } from '../../core/worker/agent-options.js';
 import type { Offer } from '../../core/worker/capability.js';
-import { Draining } from '../../core/worker/draining.js';
+import type { Draining } from '../../core/worker/draining.js';
 import {
   bindReturns,
   declareAgentQueues,
   leaveAgentQueues,
   waitForAgentQueues,
 } from '../../core/worker/intake/agent-queues.js';
-import { Intake } from '../../core/worker/intake/intake.js';
-import { Lease } from '../../core/worker/lease/lease.js';
+import type { Intake } from '../../core/worker/intake/intake.js';
+import type { Lease } from '../../core/worker/lease/lease.js';
 import { NOT_RENEWED } from '../../core/worker/lease/renewal.js';
-import { Responder } from '../../core/worker/responder.js';
+import type { Responder } from '../../core/worker/responder.js';
 import { Client } from '../client/client.js';
+import { openInstance } from '../client/connect.js';
 import { clientOfHandler } from '../client/of-handler.js';
 import { endOnSignal } from '../client/signals.js';
-import { Instance } from '../instance.js';
+import type { Instance } from '../instance.js';
 import { checkOffer } from './check-offer.js';
 
 const MAX_WAITING = 10_000;
@@ -84,6 +85,8 @@ export class RunningAgent {
     instance: Instance,
     closePorts: () => Promise<void>,
   ) {
+    const { Draining, Intake, KeptBroadcasts, Lease, Responder } =
+      require('./worker.js') as typeof import('./worker.js');
     this.id = id;
     this.#instance = instance;
     instance.agentId = id;
@@ -460,7 +463,7 @@ export class RunningAgent {
 export function startTrialAgent(client: Client, offers: readonly Offer[], concurrency: number): Promise<RunningAgent> {
   return outsideWork(async () => {
     const { ports, config } = client.instance;
-    const instance = await Instance.open(ports, config, 'trial');
+    const instance = await openInstance(ports, config, 'trial');
     try {
       return await RunningAgent.start('trial', offers, { concurrency }, instance, async () => undefined);
     } catch (error) {

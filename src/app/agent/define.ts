@@ -14,9 +14,16 @@ import { AGENT_OPTIONS, type AgentOptions } from '../../core/worker/agent-option
 import type { Offer } from '../../core/worker/capability.js';
 import { requireInboxOrManager } from '../../core/worker/intake/agent-queues.js';
 import type { Client } from '../client/client.js';
-import { CONNECT_OPTIONS, type ConnectOptions, configOf, openPorts, watchOffers } from '../client/connect.js';
+import {
+  CONNECT_OPTIONS,
+  type ConnectOptions,
+  configOf,
+  openInstance,
+  openPorts,
+  watchOffers,
+} from '../client/connect.js';
 import { waitToStart } from '../client/wait-to-start.js';
-import { Instance } from '../instance.js';
+import type { Instance } from '../instance.js';
 import { RunningAgent } from './agent.js';
 
 export interface AgentDefinition {
@@ -67,7 +74,7 @@ export function agent(
     if ('instance' in over) {
       const { ports, config } = over.instance;
       return waitToStart({ config, component: 'agent', memory: ports.redis === undefined }, async () =>
-        startOn(await Instance.open(ports, config, id), async () => undefined),
+        startOn(await openInstance(ports, config, id), async () => undefined),
       );
     }
     checkOptions('start', over, CONNECT_OPTIONS);
@@ -77,7 +84,7 @@ export function agent(
   const connectAndStart = async (config: Config, over: ConnectOptions): Promise<RunningAgent> => {
     const ports = await openPorts(config, id, over.memory, 'agent', options.name ?? poolOf(config) ?? id, over.hooks);
     try {
-      const instance = await Instance.open(ports, config, id);
+      const instance = await openInstance(ports, config, id);
       watchOffers(instance);
       return await startOn(instance, () => ports.close());
     } catch (error) {

@@ -1,47 +1,38 @@
 // connect(): connects to RabbitMQ and Redis if they are configured. Otherwise everything runs in memory, and is lost
 // when the process exits.
 
-import type { Redis } from 'ioredis';
-import { absentBus } from '../../base/bus/absent-bus.js';
-import { openBus } from '../../base/bus/bus.js';
 import { type DefaultsLevel, defaultsOption } from '../../base/defaults.js';
 import { InvalidConfig } from '../../base/errors/errors.js';
-import { errorMessage } from '../../base/errors/record.js';
 import { warnOnce } from '../../base/errors/warn-once.js';
-import { clientTls } from '../../base/net/tls.js';
-import { openPostgres } from '../../base/postgres/client.js';
 import { type Config, loadConfig, SHARED_NAMES, settings } from '../../base/process/config.js';
-import { UNSUBSCRIBED } from '../../base/redis/channels.js';
-import { hasFailover, keyPrefix, openRedis, type RedisOptions } from '../../base/redis/client.js';
 import type { LogSink } from '../../base/telemetry/log-sink.js';
 import { isTracing, limitHostSample } from '../../base/telemetry/tracing.js';
-import { type Cancel, systemClock, systemNames, systemRandom } from '../../base/time/clock.js';
+import { type Cancel, systemClock } from '../../base/time/clock.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import { outsideWork } from '../../core/context/running-work.js';
 import type { Emitter } from '../../core/emitter.js';
-import { FeedStore } from '../../core/messaging/events/redis-store.js';
 import { OfferWatch } from '../../core/queue/deliver/unoffered-warnings.js';
-import { policyOf } from '../../modules/storage/retention/rules.js';
-import { refuseLossyServers } from '../../modules/views/overview/lossy-servers.js';
-import { keysFor } from '../catalog.js';
-import { Instance, type Ports } from '../instance.js';
+import type { Instance, Ports } from '../instance.js';
 import type { Manager } from '../manager/manager.js';
-import { redisStores } from '../stores.js';
 import { sinkOf } from '../telemetry/app-logger.js';
 import { createLog, type LogLevel, logged } from '../telemetry/log.js';
 import { chosenSample, OTLP_SETTINGS, traceExport } from '../telemetry/trace-settings.js';
 import type { Tracing } from '../telemetry/tracing-sdk.js';
-import { countUnscraped, RedisUnscrapedStore } from '../telemetry/unscraped.js';
 import { Client } from './client.js';
 import { defaultName } from './default-name.js';
 import { type Hooks, readHooks } from './hooks.js';
 import { checkFallback, endFallback, reportFallback, watchFallback } from './memory-fallback.js';
-import { openPartitions } from './partitions.js';
 import { parts } from './parts.js';
 import { endOnSignal } from './signals.js';
-import { storageUse } from './storage-use.js';
 import { waitToStart } from './wait-to-start.js';
+
+/** Loaded by the first connection to servers, together with amqplib and ioredis. */
+const servers = () => require('./servers.js') as typeof import('./servers.js');
+
+/** Loads the engine on first use, so that a program that only declares capabilities does not. */
+export const openInstance: typeof Instance.open = (...args) =>
+  (require('../instance.js') as typeof import('../instance.js')).Instance.open(...args);
 
 export interface ConnectOptions {
   /** Settings by their names in docs/reference/settings.md. They override environment variables. */
@@ -86,10 +77,10 @@ export async function openClient(
   const name = options.name ?? usualName;
   const ports = await openPorts(config, name, options.memory, 'client', name, options.hooks);
   try {
-    const instance = await Instance.open(ports, config, options.name ?? (await defaultName(ports, config, usualName)));
+    const instance = await openInstance(ports, config, options.name ?? (await defaultName(ports, config, usualName)));
     watchOffers(instance);
     if (ports.unscraped !== undefined && options.hooks?.metrics === undefined)
-      instance.endUnscraped = countUnscraped(ports.unscraped, instance.emitter, ports.clock);
+      instance.endUnscraped = servers().countUnscraped(ports.unscraped, instance.emitter, ports.clock);
     const close = async (): Promise<void> => {
       off();
       await instance.close();
@@ -205,13 +196,15 @@ export async function openPorts(
     const ports =
       memory || config.REDIS_URL === undefined
         ? await openMemoryPorts(config, observe, isFallback)
-        : await openLivePorts({ ...config, REDIS_URL: config.REDIS_URL }, name, observe);
+        : await servers().openLivePorts({ ...config, REDIS_URL: config.REDIS_URL }, name, observe);
     // An operator must still be able to inspect and repair. The commands that start work check for themselves.
     if (ports.redis !== undefined && name !== 'cli')
-      await refuseLossyServers(config, ports.overviews).catch(async (error) => {
-        await ports.close();
-        throw error;
-      });
+      await servers()
+        .refuseLossyServers(config, ports.overviews)
+        .catch(async (error) => {
+          await ports.close();
+          throw error;
+        });
     let closing: Promise<void> | undefined;
     return {
       ...ports,
@@ -311,121 +304,6 @@ async function openMemoryPorts(
       world.manager = undefined;
       endFallback(world);
       await (await manager).stop();
-    },
-  };
-}
-
-type LiveConfig = Config & { readonly REDIS_URL: string };
-
-async function openLivePorts(config: LiveConfig, name: string, observe: (emitter: Emitter) => void): Promise<Ports> {
-  const connection = `muster ${name}`;
-  const tls = clientTls(config, 'redis');
-  const { MUSTER_PREFIX: prefix } = config;
-  // Every instance that shares the connections emits their events.
-  const emitters = new Set<Emitter>();
-  const emitToAll: Emitter['emit'] = (event, data) => {
-    for (const emitter of emitters) emitter.emit(event, data);
-  };
-  const onStore = (state: string, why?: string): void => emitToAll('store.state', { state, why });
-  const controller = new AbortController();
-  const { signal } = controller;
-  const redisAs = async (role: string, more: Partial<RedisOptions> = {}): Promise<Redis> => {
-    const name = `${connection}${role}`.replaceAll(' ', '-');
-    const redis = await openRedis({ url: config.REDIS_URL, tls, prefix, name, ...more });
-    return redis.on(UNSUBSCRIBED, (error) => emitToAll('loop.failed', { loop: 'notices', error: errorMessage(error) }));
-  };
-  const postgres = openPostgres(config, connection);
-  const first = redisAs('', { onState: onStore, signal });
-  const opening = [
-    config.AMQP_URL === undefined
-      ? Promise.resolve(absentBus)
-      : openBus({
-          urls: config.AMQP_URL.split(','),
-          tls: { ...clientTls(config, 'amqp') },
-          name: connection,
-          maxPayloadBytes: config.MUSTER_MAX_PAYLOAD + 65_536,
-          topology: config.MUSTER_TOPOLOGY,
-          sendUserId: config.MUSTER_IDENTITY !== 'off',
-          onProblem: (where, error) => emitToAll('loop.failed', { loop: `bus ${where}`, error: errorMessage(error) }),
-          signal,
-        }),
-    first,
-    redisAs('-notices', { signal }),
-    first.then((redis) =>
-      openPartitions({
-        config,
-        redis,
-        postgres,
-        open: redisAs,
-        onState: onStore,
-        signal,
-        report: (error) => emitToAll('loop.failed', { loop: 'partitions', error: errorMessage(error) }),
-      }),
-    ),
-  ] as const;
-  const [bus, redis, subscriber, partitions] = await Promise.all(opening).catch(async (error) => {
-    // If one server refuses the login, fail immediately instead of waiting for the others.
-    controller.abort();
-    // Close the connections that did open, since they would keep the process alive.
-    for (const result of await Promise.allSettled(opening)) {
-      if (result.status !== 'fulfilled') continue;
-      if ('disconnect' in result.value) result.value.disconnect();
-      else await result.value.close();
-    }
-    throw error;
-  });
-  const offState = bus.onState((state, why) => emitToAll('bus.state', { role: 'broker', state, why }));
-  const keys = keysFor(keyPrefix(redis, prefix));
-  const feed = new FeedStore(redis, keys, {
-    length: config.MUSTER_FEED_LENGTH,
-    connect: () => redisAs('-feed'),
-  });
-  const stores = redisStores({
-    redis,
-    subscriber,
-    keys,
-    postgres,
-    outboxes: partitions.outboxes,
-    ownPolicy: policyOf(config),
-    threadIdleMs: config.MUSTER_THREAD_IDLE_MS,
-  });
-  let joined = partitions.join(stores);
-  if (postgres !== undefined) {
-    const { withConfiguration } =
-      require('../../modules/storage/configuration/stores.js') as typeof import('../../modules/storage/configuration/stores.js');
-    const report = (error: string): void => emitToAll('loop.failed', { loop: 'configuration', error });
-    const { withRecovery } =
-      require('../../modules/storage/recovery/barrier.js') as typeof import('../../modules/storage/recovery/barrier.js');
-    joined = withRecovery(withConfiguration(joined, { redis, keys, postgres, report }), report);
-  }
-  return {
-    bus,
-    ...joined,
-    feed,
-    clock: systemClock,
-    random: systemRandom,
-    names: systemNames,
-    redis: {
-      url: config.REDIS_URL,
-      tls,
-      hasFailover: hasFailover(redis, config.REDIS_URL),
-      prefixes: [prefix, ...partitions.prefixes],
-    },
-    ...(postgres === undefined ? {} : { postgres }),
-    unscraped: new RedisUnscrapedStore(redis, keys),
-    storageUse: () => storageUse(redis, postgres),
-    observe(emitter) {
-      observe(emitter);
-      emitters.add(emitter);
-    },
-    async close() {
-      offState();
-      await bus.close();
-      await feed.close();
-      await postgres?.close();
-      redis.disconnect();
-      subscriber.disconnect();
-      partitions.close();
     },
   };
 }

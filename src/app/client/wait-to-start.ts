@@ -7,7 +7,6 @@ import { exponentialMs } from '../../base/async/backoff.js';
 import { retryCall } from '../../base/async/retry-call.js';
 import { isBrokerDenial } from '../../base/bus/amqp-errors.js';
 import { errorRecord, propertyOf } from '../../base/errors/record.js';
-import { openPostgres } from '../../base/postgres/client.js';
 import type { Config } from '../../base/process/config.js';
 import { keepAlive } from '../../base/process/keep-alive.js';
 import { createHandlerLog } from '../../base/telemetry/handler-log.js';
@@ -87,6 +86,7 @@ function isAwaited(error: unknown): boolean {
 
 /** Other connections to PostgreSQL open on first use, which would let a process with a wrong login become ready. */
 async function checkPostgres(config: Config, component: string): Promise<void> {
+  const { openPostgres } = await import('../../base/postgres/client.js');
   const postgres = openPostgres(config, `muster ${component}`, { onlyReads: true });
   await postgres?.query('SELECT 1').finally(() => postgres.close());
 }

@@ -12,7 +12,7 @@ import { parseTraceparent } from '../../base/telemetry/tracing.js';
 import { sleep } from '../../base/time/clock.js';
 import { OWN_EXPIRES_MS } from '../../core/messaging/subscriptions/abandoned.js';
 import { SubscriptionNotFound } from '../../core/messaging/subscriptions/errors.js';
-import { idOf } from '../../core/messaging/subscriptions/handler.js';
+import { idOf } from '../../core/messaging/subscriptions/event-delivery.js';
 import { HeldEvent } from '../../core/messaging/subscriptions/held-event.js';
 import { CLAIM_EVERY_MS } from '../../core/messaging/subscriptions/operate.js';
 import { keyOf, mayRepeat } from '../../core/messaging/subscriptions/repeats.js';

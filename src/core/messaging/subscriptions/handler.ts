@@ -4,38 +4,19 @@ import type { IncomingMessage } from '../../../base/bus/port.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { propertyOf } from '../../../base/errors/record.js';
 import { parseMessageBody } from '../../../base/json/body.js';
-import { digestOf } from '../../../base/json/digest.js';
 import { type HandlerCall, type Middleware, throughMiddleware } from '../../../base/middleware.js';
 import type { Failure } from '../../queue/attempt/rules/verdict.js';
 import { failureOf } from '../../queue/attempt/settle.js';
 import { deliverySpan } from '../../spans.js';
 import type { TopicEvent, TopicHandler } from '../events/topics.js';
+import { deliveries, deliveryOf } from './event-delivery.js';
 import { readData, type Topic } from './topic.js';
-
-/** One call of a subscription's handler. */
-export interface EventDelivery {
-  /** The same in every attempt and replay of the event, and in every subscription. Use it as an idempotency key. */
-  readonly id: string;
-  /** Starts at 1. */
-  readonly attempt: number;
-  /** Aborts if the handler is still running MUSTER_DRAIN_MS after its subscription or process began to stop. */
-  readonly signal: AbortSignal;
-}
 
 export const unhandledEvent = (): Error =>
   InvalidInput(
     'The event',
     "its topic is not among the subscriber's. Add the topic and replay the event, or discard it; 'replace' stops further ones",
   );
-
-const deliveries = new WeakMap<object, { message: IncomingMessage; attempt: number; signal: AbortSignal }>();
-
-/** The delivery of an event that a subscription has passed to its handler. Throws INVALID_INPUT for any other object. */
-export function deliveryOf(event: TopicEvent): EventDelivery {
-  const found = deliveries.get(event);
-  if (found === undefined) throw InvalidInput('The event', 'pass the object that the handler received, not a copy');
-  return { id: idOf(found.message), attempt: found.attempt, signal: found.signal };
-}
 
 /** The handler inside the application's middleware. `tenant` is read in the context of each call. */
 export function wrapHandler(
@@ -58,10 +39,6 @@ export function wrapHandler(
     return throughMiddleware(middleware, describe, () => handler(event), { signal, onEnd: () => undefined });
   };
 }
-
-/** Muster's own events, and those of earlier versions, have no message id. */
-export const idOf = ({ messageId, headers, body }: IncomingMessage): string =>
-  messageId ?? digestOf([headers['x-muster-number'] ?? 0, body.toString()]);
 
 export interface Subscriber {
   /** Its durable name, or else its patterns. */
