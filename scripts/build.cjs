@@ -1,5 +1,5 @@
 // Builds dist/: tsc emits CommonJS, Lua, its scripts and patterns become modules, and esbuild bundles the dashboard.
-// Arguments such as `--sourceMap` go to tsc.
+// The core is joined into chunks with source maps. `--sourceMap` keeps the maps of the other modules too.
 // The build is written to another folder and then swapped in, so a running program never sees a partial build.
 // Type checking takes three times as long as the rest, so it is left to `npm run typecheck` and `npm test`.
 const { execFileSync } = require('node:child_process');
@@ -16,6 +16,7 @@ const {
 const { join, sep } = require('node:path');
 const { buildSync } = require('esbuild');
 const { buildForBundlers } = require('./build/bundler.cjs');
+const { buildChunks, removeOtherMaps } = require('./build/chunks.cjs');
 const { buildDashboard } = require('./build/dashboard.cjs');
 const { buildOpenTelemetry, noticeOf } = require('./build/opentelemetry.cjs');
 
@@ -24,12 +25,13 @@ const src = join(root, 'src');
 const dist = join(root, 'dist');
 const fresh = join(root, `.dist-${process.pid}`);
 const stale = `${fresh}-old`;
+const withAllMaps = process.argv.includes('--sourceMap');
 
 try {
   const tsc = join(root, 'node_modules/typescript/bin/tsc');
   // Multiple checkers would each process the shared types, which is slower on few cores.
   const options = ['-p', 'tsconfig.build.json', '--noCheck', '--checkers', '1', '--outDir', fresh];
-  execFileSync(process.execPath, [tsc, ...options, ...process.argv.slice(2)], { cwd: root, stdio: 'inherit' });
+  execFileSync(process.execPath, [tsc, ...options], { cwd: root, stdio: 'inherit' });
   writeFileSync(join(fresh, 'base/redis/lua.js'), luaModule());
   embedInterpreter(join(fresh, 'base/redis/embedded/lua/binary'));
   embedPatterns(join(fresh, 'modules/automation/patterns/texts.js'));
@@ -39,6 +41,8 @@ try {
   forwardPrograms();
   buildForBundlers(src, fresh);
   buildOpenTelemetry(src, fresh);
+  buildChunks(fresh);
+  if (!withAllMaps) removeOtherMaps(fresh);
   buildSamples();
   if (existsSync(dist)) renameSync(dist, stale);
   renameSync(fresh, dist);
@@ -67,7 +71,7 @@ function buildSamples() {
     format: 'cjs',
     platform: 'node',
     target: 'node26',
-    sourcemap: process.argv.includes('--sourceMap'),
+    sourcemap: withAllMaps,
   });
 }
 

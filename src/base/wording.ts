@@ -24,5 +24,5 @@ export function shorten(text: string): string {
 
 /** Adds a full stop if there is none. */
 export function endSentence(text: string): string {
-  return /[.!?…]$/.test(text) ? text : `${text}.`;
+  return /[.!?\u2026]$/.test(text) ? text : `${text}.`;
 }

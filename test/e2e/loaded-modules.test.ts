@@ -5,8 +5,11 @@ import { promisify } from 'node:util';
 import { Foreign } from '../protocol/foreign.js';
 
 const root = join(__dirname, '../..');
+/** Every module of a loaded chunk counts as loaded. */
 const PROGRAM = `
-  process.on('exit', () => console.log(JSON.stringify(Object.keys(require.cache).filter(isOptional))));
+  process.on('exit', () => console.log(JSON.stringify(Object.keys(require.cache).flatMap(modulesIn).filter(isOptional))));
+  const modulesIn = (file) => !/dist.chunks./.test(file) ? file : JSON.parse(fs.readFileSync(file + '.map')).sources
+    .map((source) => path.resolve(source.replace(/.*\\/src\\/(.*)ts$/, 'dist/$1js')));
   const isOptional = (file) => /dist.(modules|integrations|app.planner|samples|interfaces)./.test(file);
   import('./examples/hello.mjs');`;
 /** The catalog names the errors, events and keys of every module. */
@@ -22,7 +25,7 @@ it('hello world loads only the exports and storage guards of optional parts', as
     const [greeting, files] = stdout.split('\n');
     const loaded = (JSON.parse(files!) as string[]).map((file) => relative(join(root, 'dist'), file));
     expect(greeting).toBe('Hello, world!');
-    expect(loaded.filter((file) => !DECLARATION.test(file)).sort()).toEqual([
+    expect([...new Set(loaded)].filter((file) => !DECLARATION.test(file)).sort()).toEqual([
       'app/planner/index.js',
       'modules/automation/patterns/merge.js',
       'modules/automation/patterns/offer.js',
