@@ -33,6 +33,7 @@ try {
   const options = ['-p', 'tsconfig.build.json', '--noCheck', '--checkers', '1', '--outDir', fresh];
   execFileSync(process.execPath, [tsc, ...options], { cwd: root, stdio: 'inherit' });
   writeFileSync(join(fresh, 'base/redis/lua.js'), luaModule());
+  embedDigests(join(fresh, 'base/redis/digests.js'));
   embedInterpreter(join(fresh, 'base/redis/embedded/lua/binary'));
   embedPatterns(join(fresh, 'modules/automation/patterns/texts.js'));
   declareForEsModules(join(fresh, 'integrations/langgraph'));
@@ -81,6 +82,15 @@ function embedInterpreter(module) {
   const banner = '/*! Third-party code. See binary.LICENSES.txt in the package muster. */';
   writeFileSync(`${module}.js`, `${banner}\nexports.luaBinary = () => Buffer.from('${binary}', 'base64');\n`);
   writeFileSync(`${module}.LICENSES.txt`, noticeOf(join(root, 'node_modules/wasmoon-lua5.1')));
+}
+
+/** Every script that changes or reads tasks includes the prelude. */
+function embedDigests(file) {
+  const { TEXTS } = require(join(fresh, 'base/redis/lua.js'));
+  const { loadScript } = require(join(fresh, 'base/redis/script.js'));
+  const paths = Object.keys(TEXTS).filter((path) => /^-- @include (\S+\/)?prelude$/m.test(TEXTS[path]));
+  const digests = Object.fromEntries(paths.map((path) => [path, loadScript('', path).digest]));
+  writeFileSync(file, `exports.BUILT_DIGESTS = ${JSON.stringify(digests, null, 2)};\n`);
 }
 
 function embedPatterns(file) {

@@ -12,3 +12,15 @@ it('the build has the same task scripts as the sources', () => {
   expect(taskScripts.length).toBeGreaterThan(50);
   expect(printed.trim().split(',')).toEqual(taskScripts.map(({ path, digest }) => `${path} ${digest}`));
 });
+
+it('each digest in the build is that of the source which a process sends to Redis', () => {
+  const program = `require('./dist/index.js');
+    const { loadScript } = require('./dist/base/redis/script.js');
+    const digests = Object.entries(require('./dist/base/redis/digests.js').BUILT_DIGESTS);
+    const wrong = digests.filter(([path, digest]) => require('node:crypto').hash('sha1', loadScript('', path).source) !== digest);
+    JSON.stringify({ count: digests.length, wrong })`;
+  const printed = execFileSync(process.execPath, ['-p', program], { cwd: join(__dirname, '../..'), encoding: 'utf8' });
+  const { count, wrong } = JSON.parse(printed);
+  expect(count).toBeGreaterThanOrEqual(taskScripts.length);
+  expect(wrong).toEqual([]);
+});

@@ -1,6 +1,7 @@
 // Loads Lua scripts from the .lua files beside their store, and runs them by digest (EVALSHA).
 import { createHash } from 'node:crypto';
 import type { Redis } from 'ioredis';
+import { BUILT_DIGESTS } from './digests.js';
 import { isInProcess } from './in-process.js';
 import { assemble, resolveLua } from './includes.js';
 import { link } from './link.js';
@@ -44,10 +45,11 @@ export function loadReader(folder: string, name: string): Script {
 }
 
 function scriptOf(folder: string, name: string, first = '', shebang?: string): Script {
-  // Built when the script is first run.
+  // Built on first use.
   let source: string | undefined;
-  let digest: string | undefined;
   const path = resolveLua(folder, name);
+  // The table has no digests for the variants of loadReader().
+  let digest = first === '' ? BUILT_DIGESTS[path] : undefined;
   return {
     name,
     path,
@@ -105,19 +107,19 @@ export async function runScript(redis: Redis, script: Script, args: readonly Arg
 const MAX_SPREAD = 50_000;
 
 async function evalScript(redis: Redis, script: Script, args: readonly Argument[]): Promise<Reply> {
-  // Assembled first, so that a mistake in its files is not reported as an outage of Redis.
-  const { source } = script;
+  // Without a digest from the build, this assembles the script, so a mistake in it is not reported as an outage of Redis.
+  const { digest } = script;
   if (isInProcess(redis)) return withStoreErrors(() => redis.evaluate(script, args), script.name);
   const slot = slotKey(args[0]);
   const keys = slot === undefined ? [] : [slot];
   if (args.length > MAX_SPREAD) {
-    const all = [source, keys.length, ...keys, ...args];
+    const all = [script.source, keys.length, ...keys, ...args];
     return withStoreErrors(() => redis.call('eval', all) as Promise<Reply>, script.name);
   }
   try {
-    return (await redis.evalsha(script.digest, keys.length, ...keys, ...args)) as Reply;
+    return (await redis.evalsha(digest, keys.length, ...keys, ...args)) as Reply;
   } catch (error) {
     if (!(error instanceof Error && error.message.startsWith('NOSCRIPT'))) throw storeError(error, script.name);
   }
-  return withStoreErrors(() => redis.eval(source, keys.length, ...keys, ...args) as Promise<Reply>, script.name);
+  return withStoreErrors(() => redis.eval(script.source, keys.length, ...keys, ...args) as Promise<Reply>, script.name);
 }
