@@ -44,13 +44,17 @@ export class HeadStart {
 
   /** Holds back no copy for a minute. Call it when another process is waiting for this manager. */
   suspend(): void {
-    this.#suspendedUntil = this.#instance.ports.clock.monotonic() + SUSPENDED_MS;
+    this.#suspendedUntil = this.#now + SUSPENDED_MS;
     this.#cancelTimer?.();
     this.#release(ALL);
   }
 
+  get #now(): number {
+    return this.#instance.ports.clock.monotonic();
+  }
+
   #isBurst(): boolean {
-    const now = this.#instance.ports.clock.monotonic();
+    const now = this.#now;
     if (now - this.#interval.at >= this.#intervalMs) this.#interval = { at: now, after: this.#arrived };
     return this.#arrived - this.#interval.after >= BURST && now >= this.#suspendedUntil;
   }
@@ -58,9 +62,9 @@ export class HeadStart {
   /** Releases the copies up to `counted`, and counts the later ones. Fewer than `min` end the burst after this interval. */
   #nextInterval(counted: number, min = BURST): void {
     const { ports, emitter } = this.#instance;
-    let next = ALL;
     this.#release(counted);
     if (counted === ALL) return;
+    let next = ALL;
     this.#cancelTimer = ports.clock.after(this.#intervalMs, () => this.#nextInterval(next));
     ports.bus.inspect(this.#queue).then(
       (queue) => {

@@ -8,6 +8,7 @@
 
 local fingerprints = {}
 for i = 4, #ARGV do
-  fingerprints[i - 3] = redis.call('HGET', KEY.task(ARGV[i]), TASK.fingerprint) or ''
+  local id = ARGV[i]
+  fingerprints[i - 3] = redis.call('HGET', KEY.task(id), TASK.fingerprint) or ''
 end
 return table.concat(fingerprints, ' ')

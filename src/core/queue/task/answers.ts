@@ -22,17 +22,9 @@ export type ReadyReply = [
 type EndedReply = [id: string, capability: string, state: 'dead' | 'cancelled', reason: TaskReason];
 /** A ReadyReply plus the fields that assign-ready.lua adds for an assigned task. */
 type AssignedReply = [...ReadyReply, holder: string, grant: GrantReply];
-/** The result of `begin_attempt` in start.lua: GrantNumbers, separated by spaces, and the JSON of a mark. */
+/** The result of `begin_attempt` in start.lua, which documents its parts. */
 export type GrantReply = string;
-type GrantNumbers = [
-  attempt: number,
-  token: number,
-  failed: number,
-  max: number,
-  waitedMs: number,
-  deadlineAt: number,
-  emitted?: number,
-];
+const GRANT = /^(\S+) (\S+) (\S+) (\S+) (\S+) ([^ @;{]+)( 1)?(?:@(\d))?(?:;([^{]*))?(\{.*)?$/s;
 
 /** Per-task results are built field by field, because an object spread takes ten times as long. */
 export type Building<T> = { -readonly [Field in keyof T]: T[Field] };
@@ -94,18 +86,19 @@ export function releasedTasks([ready, ended, more]: Released): SettleAnswer {
 }
 
 export function grant(id: string, reply: GrantReply): Grant {
-  const markAt = reply.indexOf('{');
-  const head = markAt < 0 ? reply : reply.slice(0, markAt);
-  const limitsAt = head.indexOf(';');
-  const [numbers = '', level] = (limitsAt < 0 ? head : head.slice(0, limitsAt)).split('@');
-  const [attempt, token, failedAttempts, maxAttempts, waitedMs, deadlineAt, emitted] = numbers
-    .split(' ')
-    .map(Number) as GrantNumbers;
-  const granted: Building<Grant> = { id, attempt, token, failedAttempts, maxAttempts, waitedMs };
-  if (deadlineAt !== 0) granted.deadlineAt = deadlineAt;
+  const [, attempt, token, failed, max, waitedMs, deadlineAt, emitted, level, limits, mark] = GRANT.exec(reply)!;
+  const granted: Building<Grant> = {
+    id,
+    attempt: Number(attempt),
+    token: Number(token),
+    failedAttempts: Number(failed),
+    maxAttempts: Number(max),
+    waitedMs: Number(waitedMs),
+  };
+  if (deadlineAt !== '0') granted.deadlineAt = Number(deadlineAt);
   if (level === '1') granted.defaults = '0.3';
-  if (emitted === 1) granted.emitted = true;
-  if (limitsAt >= 0) granted.limits = head.slice(limitsAt + 1).split(',');
-  if (markAt >= 0) granted.untrusted = JSON.parse(reply.slice(markAt));
+  if (emitted !== undefined) granted.emitted = true;
+  if (limits !== undefined) granted.limits = limits.split(',');
+  if (mark !== undefined) granted.untrusted = JSON.parse(mark);
   return granted;
 }
