@@ -131,7 +131,7 @@ type LiveCommits = ReadonlyMap<string, string | null>;
 /** What was live when the task's first attempt began. Call it before anything that can fail. */
 export async function liveAtFirstAttempt(context: Context): Promise<LiveCommits> {
   const live = await context.once('live commits', async () => {
-    // A replay has no record if an earlier version ran the task. Every stored release is newer than that.
+    // A replay has no record if a version before 0.3 ran the task. Every stored release is newer than that.
     if (context.kind === 'task' && (await context.client.task(context.id))?.deaths) return [];
     return new SiteStore(context)
       .all()

@@ -157,7 +157,7 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   };
   const isRefused = review.verdict === 'request_changes' || haveFailed(tests);
   const shown = isRefused ? undefined : await findLive('before');
-  // The question of a workflow that an earlier version began must stay as it was.
+  // The question of a workflow that a version before 0.3 began must stay as it was.
   const hasPlan = shown !== undefined && commands.texts !== undefined;
   const replaced = hasPlan ? shown.commit : null;
   const difference =
@@ -165,7 +165,7 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
       ? null
       : await flow.step('list the changes', () => differenceFrom(change, replaced, flow.context.signal));
   const warnings = hasPlan ? warningsOf(shown, difference) : [];
-  // Reviews recorded by earlier versions have no `unchecked`.
+  // Reviews recorded by versions before 0.2 have no `unchecked`.
   const unchecked = [
     ...(isUntested(tests) ? [`No tests ran. ${tests.reason}`] : []),
     ...new Set([...(review.unchecked ?? []), ...commands.changes]),
@@ -232,7 +232,7 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   const outcome = await flow.context.lock(siteLock(name), async () => {
     const live = await findLive('after', shown);
     if (live !== undefined) {
-      // The question of an earlier version named no live commit, but at most a loss.
+      // The question of a version before 0.3 named no live commit, but at most a loss.
       const isApproved = hasPlan
         ? await isCovered(flow, change, shown, live)
         : live.loss === null || live.loss === shown?.loss;
@@ -284,7 +284,7 @@ export const prDeployment = workflow(prDeploymentContract, async (input, flow) =
   };
 });
 
-/** Undefined in its place: a workflow that an earlier version began has not looked. */
+/** Undefined in its place: a workflow that a version before 0.3 began has not looked. */
 interface Live extends LiveCommit {
   /** A sentence about what the change may lack of that commit. */
   readonly loss: string | null;
@@ -312,7 +312,7 @@ interface Commands {
   /** The error with which the deployment is known to fail. */
   readonly obstacle: { readonly code: ReferenceCode; readonly explanation: Explanation } | null;
   readonly isExternal: boolean;
-  /** Absent in the histories of earlier versions, whose question must stay as it was. */
+  /** Absent in the histories of versions before 0.3, whose question must stay as it was. */
   readonly texts?: CommandTexts | null | undefined;
   /** A digest of the build's settings. */
   readonly build?: string | undefined;

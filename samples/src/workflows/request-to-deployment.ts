@@ -66,7 +66,7 @@ export const requestToDeployment = workflow(requestToDeploymentContract, async (
   const start = await checkProject(input, flow);
   const target = { site: start.site, environment: input.environment, repo: start.repo };
   let builtOn: string | null = null;
-  /** Undefined where a workflow of an earlier version has continued without it. */
+  /** Undefined where a workflow of a version before 0.3 has continued without it. */
   const withLive = async (number: number, commit: string, branch: string): Promise<Merged | undefined> => {
     if (!flow.patched(PATCH)) return undefined;
     const { commit: live, repo: liveRepo } = await liveCommit(flow, `find the live commit ${number}`, target);

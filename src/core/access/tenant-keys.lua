@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
--- Maintains and reads the index of API keys by tenant. Earlier releases and restorations add keys without it, which the
--- number of keys reveals: a key is never deleted, and keeps its scope.
+-- Maintains and reads the index of API keys by tenant. Restorations and versions before 0.3 add keys without it, which
+-- the number of keys reveals: a key is never deleted, and keeps its scope.
 --
 -- ARGV: the hash of all records, the index, and then "add", id | "read", tenant
 -- Reply to "read": the records of the tenant's keys

@@ -74,7 +74,7 @@ export type ScheduleSpec = z.infer<typeof scheduleSpec>;
 /** A stored schedule as `muster schedule show --json` prints it. */
 export const schedule = z.strictObject({
   ...scheduleSpec.shape,
-  /** Schedules that an earlier version stored may have other constraints. */
+  /** Schedules that a version before 0.2 stored may have other constraints. */
   task: scheduledTask.extend({
     constraints: constraints.loose().optional(),
     limits: z.array(limitKeyWithWeight).optional(),

@@ -59,7 +59,7 @@ export function wrapHandler(
   };
 }
 
-/** Muster's own events, and those of earlier versions, have no message id. */
+/** Muster's own events, and those of versions before 0.4, have no message id. */
 export const idOf = ({ messageId, headers, body }: IncomingMessage): string =>
   messageId ?? digestOf([headers['x-muster-number'] ?? 0, body.toString()]);
 

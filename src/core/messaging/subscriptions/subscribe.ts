@@ -68,7 +68,7 @@ export async function subscribe(
     instance.listeners.some((one) => one instanceof DurableSubscriber && one.conflictsWith(subscriber, patterns))
   ) {
     const problem = `'${durable}' already has another handler with other patterns, and either would get the events of both. Give each its own name, or one handler a list of patterns`;
-    // Earlier releases had none of these, and accepted the call.
+    // Versions before 0.4 had none of these, and accepted the call.
     if (topics.length > 0 || replace === true || concurrency === 1) throw refuse(problem);
     warnOnce(`The subscription ${problem}`);
   }

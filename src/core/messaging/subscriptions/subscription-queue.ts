@@ -211,7 +211,7 @@ export class SubscriptionQueue {
     const { ports, config } = this.#instance;
     const { bus, subscriptions } = ports;
     const needed = new Set(this.topology(kept).bindings.map(({ routingKey }) => routingKey));
-    // Earlier releases bound every pattern as it was written.
+    // Versions before 0.6 bound every pattern as it was written.
     const bound = new Set([...boundPatterns(this.#instance, patterns), ...patterns]);
     const all = subscriptionTopology(config.MUSTER_PREFIX, this.name, [...bound]).bindings;
     const bindings = all.filter(({ routingKey }) => !needed.has(routingKey));

@@ -35,7 +35,7 @@ export interface Backlog {
   readonly groups: readonly BacklogGroup[];
   /** Groups beyond MAX_GROUPS were left out. */
   readonly isMore: boolean;
-  /** An earlier version has changed tasks since a manager last repaired the index. */
+  /** A version before 0.5 has changed tasks since a manager last repaired the index. */
   readonly isOutdated: boolean;
 }
 

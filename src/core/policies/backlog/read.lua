@@ -53,7 +53,7 @@ local function sample_ready()
   return sampled
 end
 
--- Until a manager has caught up with the writes of an earlier version, the ready tasks themselves are the better source.
+-- Until a manager has caught up with writes of a version before 0.5, the ready tasks themselves are the better source.
 if is_outdated then
   for name, group in pairs(groups) do
     if ready <= max_sampled and (group.kind == 'ready' or group.kind == 'withheld') then groups[name] = nil end

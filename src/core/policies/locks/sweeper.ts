@@ -21,7 +21,7 @@ export function lockSweeper({ ports, emitter }: CoreInstance): Service {
 }
 
 /**
- * Releases locks that finished tasks still hold. This happens if an earlier version of Muster finished the task, or the
+ * Releases locks that finished tasks still hold. This happens if a version before 0.2 finished the task, or the
  * task is in a different partition from the locks.
  */
 export function leftLocks(instance: CoreInstance): Service {

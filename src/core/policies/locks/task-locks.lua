@@ -77,7 +77,7 @@ end
 local function invite(id, task)
   if not task.locks then return end
   for _, ticket in ipairs((tickets_of(id, task.locks))) do
-    -- Tickets of earlier versions have no route.
+    -- Tickets of versions before 0.3 have no route.
     local t = HMGET(KEY.lockTicket(ticket), TICKET.route, TICKET.token)
     if t.route and t.token then redis.call('HSET', KEY.lockTicket(ticket), TICKET.invited_at, NOW) end
   end

@@ -1,5 +1,5 @@
 -- Reads a page of the unfinished tasks of a release. Removes the entries of tasks that were deleted before they ended, or
--- that an earlier version has ended.
+-- that a version before 0.4 has ended.
 --
 -- ARGV[3..]: release, cursor, the size of a page
 -- Reply: next cursor, {ids}, the number of all its tasks, {their capabilities}

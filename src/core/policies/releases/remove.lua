@@ -12,7 +12,7 @@ if redis.call('EXISTS', KEY.pinned(name)) == 1 then return 0 end
 local traits = redis.call('HGETALL', KEY.traits)
 for i = 1, #traits, 2 do
   if not redis.call('ZSCORE', KEY.instances, traits[i]) then
-    -- A manager of an earlier version has forgotten the instance.
+    -- A manager of a version before 0.4 has forgotten the instance.
     forget_traits(traits[i])
   elseif decode_traits(traits[i + 1]).release == name then
     return 0

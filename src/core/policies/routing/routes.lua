@@ -60,7 +60,7 @@ local function ready_kinds(capability, by_tags)
     local agent = redis.call('HGET', KEY.owners, kind.instance)
     from = '(' .. entry
     if not agent then
-      -- A manager of an earlier version has removed the agent. A script that only reads leaves the entry.
+      -- A manager of a version before 0.4 has removed the agent. A script that only reads leaves the entry.
       redis.pcall('ZREM', key, entry)
     elseif
       (tonumber(redis.call('ZSCORE', KEY.instances, kind.instance)) or 0) > now

@@ -216,7 +216,7 @@ interface Child extends Pick<Member, 'id' | 'status'> {
 const childOf = ({ id, status, task, letter }: Member): Child => ({
   id,
   status,
-  // A dead letter that an earlier release indexed has no position.
+  // A dead letter that a version before 0.3 indexed has no position.
   isStep: task || letter?.position ? (task ?? letter?.position)?.step !== undefined : status === 'dead',
   isRetired: task?.retired_by !== undefined,
 });

@@ -9,7 +9,7 @@ import { throughOutages } from './outage.js';
 /** Call before the code runs. */
 export async function recordHolder({ id, capability, client, signal }: Host, history: History): Promise<void> {
   const { workflow, progress } = history;
-  // A receiver that began under an earlier release has its steps among those of the first holder.
+  // A receiver that began under a version before 0.2 has its steps among those of the first holder.
   const isNew = capability !== workflow.type && versionOf(workflow, capability) === undefined;
   const holder = isNew ? capability : progress.code.owners.holderOf(capability);
   if (holder !== progress.code.owners.holder) await history.append([encodeNote('holder', holder)]);

@@ -18,7 +18,7 @@ const ANSWERED: readonly unknown[] = ['approval', 'decision', 'askCaller', 'hand
 export function undoContext(attempt: Attempt, step: string, beforeStep: () => Promise<void>): Context {
   const scoped = async (key: string): Promise<string> => {
     await beforeStep();
-    // The first step to use keys has them unchanged. An earlier release may have begun to undo it with those.
+    // The first step to use keys has them unchanged. A version before 0.2 may have begun to undo it with those.
     const first = await attempt.steps.with(({ steps }) => steps.once('first undo with keys', async () => step));
     return first === step ? key : shortKey(`${digestOf(step)}/${key}`);
   };

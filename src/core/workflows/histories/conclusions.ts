@@ -11,7 +11,7 @@ export const recoveryStoreOf = ({ ports }: CoreInstance, id: string): RecoverySt
   ports.recoveries![partitionOf(id)]!;
 
 /**
- * undefined: it has not ended, or its code has returned and no result is stored. Unless an earlier release ran it, no
+ * undefined: it has not ended, or its code has returned and no result is stored. Unless a version before 0.3 ran it, no
  * caller has seen that result.
  */
 export async function conclusionOf({ ports }: CoreInstance, history: StoredWorkflow): Promise<Conclusion | undefined> {

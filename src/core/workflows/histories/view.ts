@@ -87,7 +87,7 @@ const unlessRecovered = ({ token, status }: StoredWorkflow, task: Task | undefin
 export function statusOf(stored: StoredWorkflow, found: Task | undefined): Status {
   const { hasTask, status, isPaused, waits = {} } = stored;
   const task = unlessRecovered(stored, found);
-  // Earlier versions stored 'paused' here too, and it stayed after the pause.
+  // Versions before 0.2 stored 'paused' here too, and it stayed after the pause.
   if (!hasTask) return isOver(status) ? status : isPaused ? 'paused' : 'running';
   switch (task?.status) {
     case undefined:

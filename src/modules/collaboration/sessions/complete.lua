@@ -26,7 +26,7 @@ local right = {}
 for number in string.gmatch(correct_numbers, '%d+') do
   local of = redis.call('HGET', FINDINGS, 'o' .. number)
   if not of then
-    -- The finding does not exist, or an earlier version stored it without this field.
+    -- The finding does not exist, or a version before 0.2 stored it without this field.
     local json = redis.call('HGET', FINDINGS, number)
     if not json then return { 'missing', number } end
     local finding = cjson.decode(json)

@@ -72,7 +72,7 @@ export interface AuditReport {
   readonly indexing: number;
   /** Runs that changed each time their tasks were counted. */
   readonly unsettled: number;
-  /** Tasks that the backlog index counts wrongly, as after an earlier version has changed them. They are no drift. */
+  /** Tasks that the backlog index counts wrongly, as after a version before 0.5 has changed them. They are no drift. */
   readonly miscounted?: number;
   /** Number of findings. `findings` has the first thousand. */
   readonly drift: number;
