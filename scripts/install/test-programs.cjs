@@ -24,6 +24,7 @@ async function installPrograms(projects) {
   // If this fails, so does every test that starts Python.
   if (needsAll) run(process.execPath, ['scripts/install/python-tools.cjs']);
   if (needsAll) run(process.execPath, ['test/support/tracing-hosts/install.cjs']);
+  if (needsAll) run(process.execPath, ['test/manual/libraries/install.cjs']);
   if (projects.includes('extended')) run(process.execPath, ['scripts/install/deploy-tools.cjs']);
   return (await findServers()) ? [] : ['Servers'];
 }

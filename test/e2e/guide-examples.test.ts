@@ -66,6 +66,15 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
     ['rehearsal', []],
     ['autonomy', [['keeper', 'restart']]],
     ['notifications', []],
+    ['events', []],
+    [
+      'required-tags',
+      [
+        ['paris', 'transcribe'],
+        ['oslo', 'transcribe'],
+        ['ohio', 'transcribe'],
+      ],
+    ],
     [
       'untrusted',
       [
@@ -251,15 +260,17 @@ const PAGES: Record<string, string> = {
   'inter-agent-events': 'guides/requests',
   outcomes: 'guides/rehearsal',
   'provider-errors': 'guides/models',
+  'required-tags': 'guides/agent-registry',
   sessions: 'guides/collaboration',
   threads: 'guides/collaboration',
   votes: 'guides/collaboration',
   waiting: 'guides/workflows',
 };
 
-/** These make calls that docs/operations/security.md reserves for operators, or start a manager. */
+/** These make calls that docs/operations/security.md reserves for operators, need a grant, or start a manager. */
 const CLIENT_LOGINS: Record<string, string> = {
   autonomy: 'operator',
+  events: 'manager',
   'existing-queues': 'operator',
   locks: 'operator',
   notifications: 'manager',

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { example } from '../manual/blocks.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { type World, world } from '../support/world.js';
@@ -32,7 +33,7 @@ afterAll(async () => {
 
 it('runs the example', async () => {
   const output = await runPython([join(ROOT, 'examples/python/team.py')], { api: http.api.url });
-  expect(output).toBe('2.5 hours\nreviewer: All tests are green.\napproved\n');
+  expect(output).toBe(example('integrations/python', '2.5 hours'));
 });
 
 it('answers requests with its capabilities', async () => {
