@@ -297,7 +297,7 @@ it("a capability's breaker is tuned or disabled", async () => {
   await follow(example('guides/breakers', "capability('lottery'"), '', { capability: declare });
   await offer(...declared.map((each) => each.handle(() => Promise.reject(new Error('down')))));
   const fail = (name: string) => world.client.submit(name, {}, { retry: { max_attempts: 1 } });
-  /** Whether one more task runs immediately after so many have failed. */
+  /** Whether one more task runs immediately after `failures` have failed. */
   async function runsAfter(failures: number, name: string): Promise<boolean> {
     for (let n = 0; n < failures; n++) await outcome((await fail(name)).id);
     await world.advance(1500);

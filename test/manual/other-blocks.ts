@@ -1,6 +1,6 @@
 // The blocks of the manual that no call of example() takes: those that other tests read in their own way, and those that
 // cannot run in CI. Paths of tests are below test/.
-import { type Block, blockOf } from './blocks.js';
+import { BLOCKS, type Block, blockOf } from './blocks.js';
 
 export interface Follower {
   readonly test: string;
@@ -31,6 +31,9 @@ const runsBlock = (test: string, page: string, words: string, name = page): Foll
   names: () => name,
 });
 
+const isCommandOrResponse = (block: Block): boolean =>
+  block.language === 'sh' || (block.language === 'json' && BLOCKS[BLOCKS.indexOf(block) - 1]!.language === 'sh');
+
 const RELEASES_EXAMPLE = 'Example: three incompatible releases';
 
 /** The first that fits counts. */
@@ -40,7 +43,7 @@ export const FOLLOWERS: readonly Follower[] = [
   follows('e2e/production.test.ts', 'start/production'),
   follows('e2e/production.test.ts', 'guides/changes'),
   follows('e2e/production.test.ts', 'guides/releases', ({ section }) => section === RELEASES_EXAMPLE),
-  follows('interfaces/api/page.live.test.ts', 'integrations/http', ({ language }) => ['sh', 'json'].includes(language)),
+  follows('interfaces/api/page.live.test.ts', 'integrations/http', isCommandOrResponse),
   ...['lib/orders.ts', 'worker.ts', 'app/api/orders/route.ts', 'lib/muster.ts', 'telemetry.ts'].map((file) =>
     runsBlock(
       'e2e/application.test.ts',

@@ -153,7 +153,7 @@ def test_each_customer_has_a_key(client):
 
     with agent:
         client.call("refunds", {"customers": ["ann", "bob"]})
-        with pytest.raises(TaskFailed, match="refund ann"):
+        with pytest.raises(TaskFailed, match="the same key"):
             client.call("refunds", {"customers": ["ann", "ann"]})
 
 
