@@ -6,16 +6,24 @@ import { propertyOf } from '../../base/errors/record.js';
 import { agentName, releaseName } from '../../base/names.js';
 import type { Config } from '../../base/process/config.js';
 import { rosterLoginOf } from '../../base/process/roster-login.js';
-import { checkOptions, refuseOptions } from '../../base/validation/options.js';
+import { checkOptions } from '../../base/validation/options.js';
+import { refuseOptions } from '../../base/validation/surplus.js';
 import { validate } from '../../base/validation/validate.js';
 import { outsideWork } from '../../core/context/running-work.js';
 import { AGENT_OPTIONS, type AgentOptions } from '../../core/worker/agent-options.js';
 import type { Offer } from '../../core/worker/capability.js';
 import { requireInboxOrManager } from '../../core/worker/intake/agent-queues.js';
 import type { Client } from '../client/client.js';
-import { CONNECT_OPTIONS, type ConnectOptions, configOf, openPorts, watchOffers } from '../client/connect.js';
+import {
+  CONNECT_OPTIONS,
+  type ConnectOptions,
+  configOf,
+  openInstance,
+  openPorts,
+  watchOffers,
+} from '../client/connect.js';
 import { waitToStart } from '../client/wait-to-start.js';
-import { Instance } from '../instance.js';
+import type { Instance } from '../instance.js';
 import { RunningAgent } from './agent.js';
 
 export interface AgentDefinition {
@@ -66,7 +74,7 @@ export function agent(
     if ('instance' in over) {
       const { ports, config } = over.instance;
       return waitToStart({ config, component: 'agent', memory: ports.redis === undefined }, async () =>
-        startOn(await Instance.open(ports, config, id), async () => undefined),
+        startOn(await openInstance(ports, config, id), async () => undefined),
       );
     }
     checkOptions('start', over, CONNECT_OPTIONS);
@@ -76,7 +84,7 @@ export function agent(
   const connectAndStart = async (config: Config, over: ConnectOptions): Promise<RunningAgent> => {
     const ports = await openPorts(config, id, over.memory, 'agent', options.name ?? poolOf(config) ?? id, over.hooks);
     try {
-      const instance = await Instance.open(ports, config, id);
+      const instance = await openInstance(ports, config, id);
       watchOffers(instance);
       return await startOn(instance, () => ports.close());
     } catch (error) {
