@@ -61,13 +61,13 @@ async function backlog(stage, side, count) {
 
 /** Measures the sides in turn. Resolves to a function that compares two of them, by name. */
 async function race(world, stage, figure, sides, measure) {
-  const count = world.quick ? 1000 : 10_000;
+  const count = world.quick ? 1000 : 30_000;
   for (const side of sides) {
     // Declares the queues.
     await side.join();
     await side.leave();
-    // Node optimizes code only after thousands of calls.
-    await measure(stage, side, count / 2);
+    // Node is still compiling the path of a task after 15,000 of them.
+    await measure(stage, side, count);
   }
   const rounds = Object.fromEntries(sides.map((side) => [side.name, () => measure(stage, side, count)]));
   const { others, ...answers } = await inTurn(world.quick ? 2 : 3, stage, rounds);

@@ -4,8 +4,6 @@ import type { Channel, Message } from 'amqplib';
 import { type Clock, sleep } from '../time/clock.js';
 import type { ChannelSupply } from './channel-supply.js';
 
-const FLUSH_AT = 32;
-
 export class DeliveryChannel {
   readonly amqp: Channel;
   /** Other instances receive deliveries on `amqp` too, so this one may neither close it nor ack several at once. */
@@ -57,8 +55,7 @@ export class DeliveryChannel {
   ack(tag: number): void {
     this.#unsettled.delete(tag);
     this.#acked.push(tag);
-    if (this.#acked.length >= FLUSH_AT) this.flush();
-    else if (!this.#scheduled) {
+    if (!this.#scheduled) {
       this.#scheduled = true;
       setImmediate(this.#flushLater);
     }

@@ -103,7 +103,7 @@ if is_exclusive then
   end
 end
 
-local outcome = accept(decode_submission(15), watermark)
+local outcome = accept(decode_submission(unpack(ARGV, 15, 17)), watermark)
 write_accepted()
 if outcome == 'ready' or outcome == 'routed' or outcome == 'waits' then
   if terms ~= '' then open_budget(id, terms) end

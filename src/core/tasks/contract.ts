@@ -438,7 +438,7 @@ export const task = z.strictObject({
   budgeted: z.boolean().optional().meta({ description: 'True if the root of the task has a budget.' }),
   untrusted: untrusted.optional(),
   defaults: storedLevel.optional().meta({
-    description: '0.3 once the task has begun. Absent if a release up to 0.6.0 began it at level 0.2.',
+    description: '0.3 once the task has begun. Absent if a release up to 0.6.0 began it without the safe rules.',
   }),
   /** The only agent that may run it. */
   assigned_to: z.string().optional(),

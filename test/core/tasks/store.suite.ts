@@ -21,6 +21,7 @@ import { testAssigning } from './store-assigning.suite.js';
 import { testCancellingTrees } from './store-cancelling.suite.js';
 import { testCircles } from './store-circles.suite.js';
 import { testOrder } from './store-order.suite.js';
+import { testPublished } from './store-published.suite.js';
 import { testTaskReading } from './store-reading.suite.js';
 import { testRedrive } from './store-redrive.suite.js';
 import { testTaskRepair } from './store-repair.suite.js';
@@ -36,6 +37,7 @@ export function testTaskStore(make: () => Promise<TaskStoreWorld>): void {
   afterEach(() => stage.world.close());
 
   testSubmitting(() => stage);
+  testPublished(() => stage);
   testUnique(() => stage);
   testClaiming(() => stage);
   testSettling(() => stage);

@@ -90,7 +90,7 @@ local function take_id(submission, watermark)
   -- Only a client-chosen id can collide with a run of several tasks, and such a task has a digest.
   local is_run = submission.task.digest and redis.call('EXISTS', KEY.run(id)) == 1
   if is_run then return lazy.compare_with_stored(submission) end
-  local is_claimed = submission.taker ~= '' and submission.taker ~= '*'
+  local is_claimed = options.taker and options.taker ~= '*'
   if is_claimed and lazy.is_spare_message(id) then return { 'duplicate', submission.task.traceparent } end
   local merged = (options.unique or options.merge_digest and may_be_alias()) and lazy.deduplicate(submission)
   if merged then return merged end
@@ -170,7 +170,8 @@ end
 
 -- Starts a new task for its taker, so that it never enters the indexes of waiting tasks. -> the answer | nil
 local function start_new(submission)
-  local task, claimer = submission.task, submission.taker ~= '*' and submission.taker or nil
+  local task, taker = submission.task, submission.options.taker
+  local claimer = taker ~= '*' and taker or nil
   is_delivered[task] = claimer
   local grant, holder = try_start(submission.id, task, claimer, batch, submission.fields)
   if grant and claimer then lazy.require_lease(claimer) end
@@ -193,7 +194,7 @@ local function accept(submission, watermark, lineage)
   if refusal then return refusal end
   index_task(submission)
   local state, needs_only_approval = first_wait(submission, lineage)
-  if not state then return submission.taker ~= '' and start_new(submission) or lazy.store_ready(submission) end
+  if not state then return submission.options.taker and start_new(submission) or lazy.store_ready(submission) end
   lazy.store_waiting(submission.id, state, unpack(submission.fields))
   if needs_only_approval then lazy.ask_for_approval(submission.id, now) end
   return 'waits'

@@ -1,7 +1,7 @@
 // Encodes tasks and runs as arguments for the scripts that store them. A large run is split into several calls.
 
 import { hashArguments } from '../../../base/redis/fields.js';
-import type { Argument } from '../../../base/redis/script.js';
+import { type Argument, jsonForLua } from '../../../base/redis/script.js';
 import type { FailureRule } from '../../tasks/contract.js';
 import { RECHECK_MS } from '../deliver/rules/outbox.js';
 import { isRefusable } from '../graph/cancellation/rules.js';
@@ -149,23 +149,20 @@ export function acceptedTask(task: NewTask, context: SubmitContext, digest: stri
   // A key held for a fixed window is not released when the task ends, so the task does not store it.
   if (unique !== undefined && typeof unique.until === 'string')
     record.push(queueFields.unique.stored, `${unique.until[0]}:${unique.digest}`);
-  const sent: Argument[] = [];
-  const option = (name: string, value: Argument | undefined): void => {
-    if (value !== undefined && value !== '') sent.push(name, value);
+  const labels = indexedLabels(task.lineage?.labels, task.lineage?.source_id);
+  const terms = {
+    taker: context.claimer ?? (assigns && isAssignable(task) ? '*' : undefined),
+    unique: unique?.digest,
+    span: unique && String(span(unique)),
+    indexes: indexNames(rootOf(task.id), context.root, labels, [task]) || undefined,
+    debounce: unique?.debounce && debounceText(unique.debounce),
+    merge_digest: context.mergeDigest || undefined,
+    recheck_ms: task.hasMessage === true ? RECHECK_MS : undefined,
+    waitlisted_at: task.waitlisted && String(task.waitlisted.since),
+    is_uncapped: task.waitlisted?.isUncapped || undefined,
+    fields: record.map(String),
   };
-  option('unique', unique?.digest);
-  option('span', unique && span(unique));
-  option(
-    'indexes',
-    indexNames(rootOf(task.id), context.root, indexedLabels(task.lineage?.labels, task.lineage?.source_id), [task]),
-  );
-  option('debounce', unique?.debounce && debounceText(unique.debounce));
-  option('merge_digest', context.mergeDigest);
-  option('recheck_ms', task.hasMessage === true ? RECHECK_MS : undefined);
-  option('waitlisted_at', task.waitlisted?.since);
-  option('is_uncapped', task.waitlisted?.isUncapped ? 1 : undefined);
-  const taker = context.claimer ?? (assigns && isAssignable(task) ? '*' : '');
-  return [task.id, task.body, taker, sent.length, record.length, ...sent, ...record];
+  return [task.id, task.body, jsonForLua(terms)];
 }
 
 const debounceText = ({ ms, maxWaitMs = 0, tail }: Debounce): string => `${ms} ${maxWaitMs} ${tail}`;

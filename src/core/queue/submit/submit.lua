@@ -4,7 +4,7 @@
 --   its watermark, as watermark.lua reads it
 --   '<max> <root>': the descendant limit of its root | '' if the task is not a descendant
 --   its ancestors, as cancel-gate.lua reads them
---   then the arguments of accept.lua
+--   then the arguments of submission-codec.lua
 -- Reply, per task: {"archived", id}, {"too_many"}, {"tree_cancelled", top}, or the result of accept.lua
 
 -- @include core/queue/task/prelude
@@ -20,15 +20,11 @@
 -- @hook descendants(root, count, max) return true
 
 local answers = {}
-local i = 4
 write_after(function()
-  while ARGV[i] do
-    local watermark = ARGV[i]
-    local max, root = string.match(ARGV[i + 1], '^(%S+) (.*)$')
-    local lineage = ARGV[i + 2]
-    local submission
-    submission, i = decode_submission(i + 3)
-    local id = submission.id
+  for i = 4, #ARGV, 6 do
+    local watermark, descendant_limit, lineage, id, body, terms = unpack(ARGV, i, i + 5)
+    local max, root = string.match(descendant_limit, '^(%S+) (.*)$')
+    local submission = decode_submission(id, body, terms)
     local top = cancelled_above(lineage)
     local archived = archived_among(id, submission.options.indexes or '')
     if archived then

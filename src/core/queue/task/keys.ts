@@ -229,7 +229,10 @@ export const queueFields = {
   expects_children: flag('ec', '1: a caller has named it as a parent before its first attempt'),
   detached_ancestor: text('da', 'nearest detached task above it'),
   untrusted: json('ut', 'JSON of its mark, if it is untrusted: the source, and the tasks that passed the mark on'),
-  defaults: number('df', '1 from its first attempt on. 0, or absent after that attempt: it began at level 0.2'),
+  defaults: number(
+    'df',
+    '1 from its first attempt on. 0, or absent after that attempt: it began without the safe rules',
+  ),
   digest: text('dg', 'digest of the submission, to detect a repeat; standalone tasks only'),
   withheld_by: text('wh', 'for a ready task without a message: what it waits for, such as a pause or a breaker'),
   listed_in: text('pl', 'the pick list that has an entry for it'),

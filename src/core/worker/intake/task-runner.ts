@@ -229,9 +229,11 @@ export class TaskRunner {
 
   /** Whether a claim has effects that must not happen before the task can start. */
   #needsSlotToClaim({ expiresAt, message }: TaskToClaim): boolean {
-    const { capability, unique, limits, locks, tenant } = message;
+    const { capability, unique, limits, locks, tenant, retry } = message;
     // A claimed task no longer expires, however long it waits for a slot.
     if (expiresAt !== undefined) return true;
+    // After a crash, the task would fail as interrupted, although its handler has not started.
+    if ((retry?.max_attempts ?? this.#deps.offers.get(capability)?.record.retry?.max_attempts) === 1) return true;
     // The claim would release the unique key.
     if (unique?.for === 'until_started') return true;
     // The claim would take locks, or the slots and tokens of limits.

@@ -53,7 +53,7 @@ export const WORKFLOW = defineHash('WORKFLOW', {
   initial_state: json('d0', 'JSON of the state that it was created with, unless that was empty'),
   tenant: json('tn', 'for a workflow without a task: JSON of the tenant of the work that created it'),
   untrusted: json('ut', 'JSON of the mark, if untrusted work has written to its state or timeline'),
-  defaults: json('df', '"0.3", unless it began at level 0.2'),
+  defaults: json('df', '"0.3", unless it began without the safe rules'),
   release: json('rs', 'JSON of the release that its task was pinned to in its latest attempt'),
   fork: json('fk', 'JSON; the workflow and the step from which it was forked'),
   started_at: time('t0', 'ms when it started'),
