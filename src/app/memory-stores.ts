@@ -13,8 +13,7 @@ import { FeedStore } from '../core/messaging/events/redis-store.js';
 import { TASK } from '../core/policies/keys.js';
 import type { RetentionPolicy } from '../core/ports/retention/store.js';
 import { taskKeys } from '../core/queue/task/keys.js';
-import { isFinalState } from '../core/queue/task/rules/states.js';
-import type { TaskState } from '../core/tasks/contract.js';
+import { isFinal, type TaskState } from '../core/tasks/contract.js';
 import { DEFAULT_POLICY } from '../modules/storage/retention/rules.js';
 import { keysFor } from './catalog.js';
 import type { Ports } from './instance.js';
@@ -79,7 +78,7 @@ export class MemoryWorld {
     const { server, keys, broker } = this;
     const stateOf = (key: string) => server.execute(['HGET', key, TASK.state.stored]) as TaskState;
     const isTask = (key: string): boolean => key.startsWith(`${keys.prefix}:${taskKeys.task.ofTag!('')}`);
-    const tasks = server.keyspace.keys().filter((key) => isTask(key) && !isFinalState(stateOf(key))).length;
+    const tasks = server.keyspace.keys().filter((key) => isTask(key) && !isFinal(stateOf(key))).length;
     const events = broker.keptIn(subscriptionQueue('', ''), subscriptionKey(''));
     const parts = [tasks > 0 && count(tasks, 'task'), events > 0 && count(events, 'event')];
     return parts.filter(Boolean).join(' and ') || undefined;

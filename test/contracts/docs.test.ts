@@ -6,8 +6,9 @@ import { EVENT_NAMES, errorTable, KEYS, keysFor } from '../../src/app/catalog.js
 import { SHARED_NAMES, settings } from '../../src/base/process/config.js';
 import { hashes } from '../../src/base/redis/fields.js';
 import { TASK_REASONS } from '../../src/core/tasks/contract.js';
-import { DEFAULT_WEIGHTS, P0_RUN, starvationBound } from '../../src/core/tasks/rules/class-order.js';
+import { DEFAULT_WEIGHTS, P0_RUN } from '../../src/core/tasks/rules/class-order.js';
 import { generated, isPage, table } from '../support/generated.js';
+import { starvationBound } from '../support/starvation-bound.js';
 
 const root = path.resolve(__dirname, '../..');
 const read = (file: string): string => readFileSync(path.join(root, file), 'utf8');

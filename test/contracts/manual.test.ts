@@ -1,8 +1,8 @@
 // The introductory pages of the manual match the source.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, posix, resolve } from 'node:path';
-import { FIRST_STATES, TRANSITIONS } from '../../src/core/queue/task/rules/states.js';
 import { TASK_STATES } from '../../src/core/tasks/contract.js';
+import { FIRST_STATES, TRANSITIONS } from '../support/task-states.js';
 
 const docs = resolve(__dirname, '../../docs');
 const read = (page: string): string => readFileSync(join(docs, page), 'utf8');

@@ -33,7 +33,7 @@
 -- @include core/queue/submit/accept
 
 local name, revision, kind, decided_on, moment, next_at, skipped, overlap, busy = unpack(ARGV, 4, 12)
-local terms, watermark, id = unpack(ARGV, 13, 15)
+local terms, watermark, id, body, task_terms = unpack(ARGV, 13, 17)
 local key = KEY.schedule(name)
 local schedule =
   HMGET(key, SCHEDULE.revision, SCHEDULE.paused, SCHEDULE.next_at, SCHEDULE.last_task, SCHEDULE.earlier_tasks)
@@ -103,7 +103,7 @@ if is_exclusive then
   end
 end
 
-local outcome = accept(decode_submission(unpack(ARGV, 15, 17)), watermark)
+local outcome = accept(decode_submission(id, body, task_terms), watermark)
 write_accepted()
 if outcome == 'ready' or outcome == 'routed' or outcome == 'waits' then
   if terms ~= '' then open_budget(id, terms) end

@@ -12,8 +12,7 @@ import { validate } from '../../base/validation/validate.js';
 import { CallNotRepeatable, LeaseLost, Suspended } from '../../core/queue/task/errors.js';
 import { undoneBy } from '../../core/queue/task/rules/of-workflow.js';
 import { CALL, MAX_CALL_RECORDS } from '../../core/queue/task/rules/reserved-keys.js';
-import { isFinalState } from '../../core/queue/task/rules/states.js';
-import type { Task } from '../../core/tasks/contract.js';
+import { isFinal, type Task } from '../../core/tasks/contract.js';
 import { isOutage } from '../../core/workflows/engine/outage.js';
 import { httpAgentsOf } from '../http-agents/agents.js';
 import type { HttpAttempt } from '../http-agents/budget.js';
@@ -60,7 +59,7 @@ async function runningAttempt(call: AnyCall, { task: id, token }: CallHeader): P
   } catch (error) {
     if (!(error instanceof MusterError) || !['LEASE_LOST', 'TASK_NOT_FOUND'].includes(error.code)) throw error;
     const task = await instance.ports.tasks.find(id);
-    if (task === undefined || isFinalState(task.status)) return undefined;
+    if (task === undefined || isFinal(task.status)) return undefined;
     throw task.status === 'suspended' ? Suspended(id, 'one of its steps') : error;
   }
 }

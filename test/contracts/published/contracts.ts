@@ -3,7 +3,7 @@
 
 import { z } from 'zod';
 import { requestEvent, responseEvent } from '../../../src/core/messaging/requests/contract.js';
-import { limitContract } from '../../../src/core/policies/limits/contract.js';
+import { limit } from '../../../src/core/policies/limits/contract.js';
 import { taskReply } from '../../../src/core/queue/replies/contract.js';
 import { agentCard, capabilityRecord } from '../../../src/core/registry/contract.js';
 import { scheduleSpec } from '../../../src/core/schedules/contract.js';
@@ -240,7 +240,27 @@ export const CONTRACTS: Readonly<Record<string, Contract>> = {
       { event: 'build.finished', at: AT, source: 'client-a1b2c3', data: { commit: 'c0ffee' } },
     ],
   },
-  limit: limitContract,
+  limit: {
+    title: 'Limit',
+    description: 'A fleet-wide concurrency limit or rate limit, with its usage and waiting tasks.',
+    schema: limit,
+    io: 'output',
+    examples: [
+      { key: 'gpu', concurrency: 3, in_use: 0, waiting: 0, tenants: [] },
+      {
+        key: 'model:large',
+        concurrency: 2,
+        rate: '100/min',
+        in_use: 2,
+        waiting: 41,
+        next_token_ms: 0,
+        tenants: [
+          { tenant: 'bits', priority: 'P2', tasks: 1 },
+          { tenant: 'acme', priority: 'P2', tasks: 40 },
+        ],
+      },
+    ],
+  },
   ...FEATURES,
   ...RECORDS,
 };

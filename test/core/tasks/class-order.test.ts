@@ -7,9 +7,9 @@ import {
   NEW_CLASS_ORDER,
   nextClass,
   P0_RUN,
-  starvationBound,
   type Weights,
 } from '../../../src/core/tasks/rules/class-order.js';
+import { starvationBound } from '../../support/starvation-bound.js';
 
 type Waiting = readonly [boolean, boolean, boolean, boolean];
 const CLASSES = [0, 1, 2, 3] as const;

@@ -3,21 +3,22 @@
 import * as fc from 'fast-check';
 import { verdictOf } from '../../../src/core/queue/attempt/rules/verdict.js';
 import type { NewTask } from '../../../src/core/queue/submit/store.js';
-import { isFinalState, type StoredState, TRANSITIONS } from '../../../src/core/queue/task/rules/states.js';
-import type { FailureRule } from '../../../src/core/tasks/contract.js';
+import type { StoredState } from '../../../src/core/queue/task/rules/states.js';
+import { type FailureRule, isFinal } from '../../../src/core/tasks/contract.js';
 import { caseCount } from '../../support/seeds.js';
 import type { Command } from '../../support/store-commands.js';
 import { Chance, playRandom } from '../../support/task-commands.js';
 import { type EmbeddedTasks, embeddedTasks, type TaskModel, type TaskRecord } from '../../support/task-model.js';
 import { aContext, aTask, DIE } from '../../support/task-stage.js';
+import { TRANSITIONS } from '../../support/task-states.js';
 
 describe('the state transition table', () => {
   const isAllowed = (from: StoredState, to: StoredState) => (TRANSITIONS[from] as readonly string[]).includes(to);
 
   it('has no transition out of a final state, and every other state reaches one', () => {
     for (const state of Object.keys(TRANSITIONS) as StoredState[]) {
-      expect(isFinalState(state)).toBe(['completed', 'dead', 'cancelled'].includes(state));
-      if (!isFinalState(state)) expect(isAllowed(state, 'dead') && isAllowed(state, 'cancelled')).toBe(true);
+      expect(isFinal(state)).toBe(['completed', 'dead', 'cancelled'].includes(state));
+      if (!isFinal(state)) expect(isAllowed(state, 'dead') && isAllowed(state, 'cancelled')).toBe(true);
     }
   });
 
@@ -36,7 +37,7 @@ describe('after any command', () => {
   const legalWays: Law = (model, before, command) => {
     for (const [record, { state, outcome }] of pairsOf(model, before)) {
       // A batch may move a task two steps: released and claimed, or claimed and handed back.
-      if (!isFinalState(state) || (record.state === state && record.outcome === outcome)) continue;
+      if (!isFinal(state) || (record.state === state && record.outcome === outcome)) continue;
       if (command.do !== 'redrive' || record.outcome !== undefined) return broken(record);
     }
     return undefined;
@@ -56,7 +57,7 @@ describe('after any command', () => {
     const inState = (...states: StoredState[]) =>
       records.filter(({ state }) => states.includes(state)).map(({ task }) => task.id);
     for (const record of records) {
-      const over = isFinalState(record.state);
+      const over = isFinal(record.state);
       if ((record.outcome !== undefined) !== over || (record.finishedAt !== undefined) !== over) return broken(record);
       // A task that can be revived keeps its dependencies.
       const waits = ['blocked', 'suspended', 'dead'].includes(record.state) || record.failedDependencies > 0;
@@ -75,7 +76,7 @@ describe('after any command', () => {
     for (const [id, run] of model.runs) {
       if ((model.retention.get(id) ?? Number.POSITIVE_INFINITY) <= model.now) continue;
       const members = run.members.map((key) => model.tasks.get(key === '' ? id : `${id}.${key}`)!);
-      const over = members.filter(({ state }) => isFinalState(state));
+      const over = members.filter(({ state }) => isFinal(state));
       const failed = over.filter(({ state }) => state !== 'completed').length;
       if (run.done !== over.length || run.failed !== failed) return run;
       if (run.state !== 'open' && (run.state === 'running') !== run.done < run.total) return run;
@@ -87,9 +88,9 @@ describe('after any command', () => {
   const ended = new WeakSet<object>();
   const releasedOnce: Law = (model, before) => {
     for (const [record, { state }] of pairsOf(model, before)) {
-      if (isFinalState(state)) ended.add(record.identity);
+      if (isFinal(state)) ended.add(record.identity);
       // A revived task may be released again.
-      if (isFinalState(state) && record.state === 'blocked') released.delete(record.identity);
+      if (isFinal(state) && record.state === 'blocked') released.delete(record.identity);
       if (state !== 'blocked' || !['ready', 'scheduled', 'running'].includes(record.state)) continue;
       if (released.has(record.identity)) return broken(record);
       released.add(record.identity);
@@ -97,7 +98,7 @@ describe('after any command', () => {
         const parent = model.tasks.get(key === '' ? record.run : `${record.run}.${key}`);
         if (parent === undefined || parent.state === 'completed') continue;
         // It counts as ended even if redriven later: a dependent that continued without it does not wait again.
-        if (rule !== 'continue' || !(isFinalState(parent.state) || ended.has(parent.identity))) return broken(record);
+        if (rule !== 'continue' || !(isFinal(parent.state) || ended.has(parent.identity))) return broken(record);
       }
     }
     return undefined;
@@ -176,7 +177,7 @@ describe('at the end', () => {
         const world = await workOff(tasks, new Set(), new Chance(order), 0.3);
         const model = await world.model();
         for (const { state, failed, task } of model.tasks.values()) {
-          expect(isFinalState(state)).toBe(true);
+          expect(isFinal(state)).toBe(true);
           expect(failed).toBeLessThanOrEqual(task.maxAttempts);
         }
         expect(model.runs.get('r')).toMatchObject({ done: size, total: size });

@@ -1,10 +1,11 @@
 // An agent's scheduler on real queues: urgent tasks run first, and the rest do not starve.
 
 import type { RunningAgent } from '../../../src/app/agent/agent.js';
-import { DEFAULT_WEIGHTS, starvationBound } from '../../../src/core/tasks/rules/class-order.js';
+import { DEFAULT_WEIGHTS } from '../../../src/core/tasks/rules/class-order.js';
 import { capability } from '../../../src/core/worker/capability.js';
 import { eventually } from '../../support/eventually.js';
 import { figure } from '../../support/load.js';
+import { starvationBound } from '../../support/starvation-bound.js';
 import { type World, world } from '../../support/world.js';
 
 const BACKLOG = 10_000;

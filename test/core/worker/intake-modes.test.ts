@@ -1,7 +1,8 @@
 // An agent that switches between pull and push: what it holds, and the order of its tasks.
 import * as fc from 'fast-check';
-import { DEFAULT_WEIGHTS, starvationBound } from '../../../src/core/tasks/rules/class-order.js';
+import { DEFAULT_WEIGHTS } from '../../../src/core/tasks/rules/class-order.js';
 import { caseCount } from '../../support/seeds.js';
+import { starvationBound } from '../../support/starvation-bound.js';
 import { Fleet, times } from './intake-fleet.js';
 
 it('holds no more than one prefetch of each queue, however often it switches', async () => {

@@ -5,13 +5,14 @@ import { connect } from '../../../src/app/client/connect.js';
 import { INBOX_READ_AHEAD } from '../../../src/base/bus/topology.js';
 import { PRIORITIES, type PriorityClass } from '../../../src/base/priority.js';
 import { sleep } from '../../../src/base/time/clock.js';
-import { DEFAULT_WEIGHTS, starvationBound } from '../../../src/core/tasks/rules/class-order.js';
+import { DEFAULT_WEIGHTS } from '../../../src/core/tasks/rules/class-order.js';
 import { STARTED_RUN } from '../../../src/core/tasks/rules/turns.js';
 import { agent, capability, workflow } from '../../../src/index.js';
 import { ManualWorld } from '../../../src/interfaces/testing/index.js';
 import { serving } from '../../support/http.js';
 import { HttpAgent } from '../../support/http-agent.js';
 import { caseCount } from '../../support/seeds.js';
+import { starvationBound } from '../../support/starvation-bound.js';
 
 interface Job {
   readonly priority: PriorityClass;

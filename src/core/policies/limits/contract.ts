@@ -90,26 +90,3 @@ export const limit = z.strictObject({
     }),
 });
 export type Limit = z.infer<typeof limit>;
-
-/** The entry of test/contracts/published/contracts.ts. */
-export const limitContract = {
-  title: 'Limit',
-  description: 'A fleet-wide concurrency limit or rate limit, with its usage and waiting tasks.',
-  schema: limit,
-  io: 'output' as const,
-  examples: [
-    { key: 'gpu', concurrency: 3, in_use: 0, waiting: 0, tenants: [] },
-    {
-      key: 'model:large',
-      concurrency: 2,
-      rate: '100/min',
-      in_use: 2,
-      waiting: 41,
-      next_token_ms: 0,
-      tenants: [
-        { tenant: 'bits', priority: 'P2', tasks: 1 },
-        { tenant: 'acme', priority: 'P2', tasks: 40 },
-      ],
-    },
-  ],
-};

@@ -19,8 +19,7 @@ import type { Emitter } from '../../emitter.js';
 import { CallNotRepeatable, LeaseLost } from '../../queue/task/errors.js';
 import type { TaskLookup } from '../../queue/task/lookup.js';
 import { CALL, MAX_CALLS } from '../../queue/task/rules/reserved-keys.js';
-import { isFinalState } from '../../queue/task/rules/states.js';
-import { MAX_STEP } from '../../tasks/contract.js';
+import { isFinal, MAX_STEP } from '../../tasks/contract.js';
 import type { EffectStore, OnceAnswer } from '../../tasks/effects/store.js';
 import { CallSeries } from './call-series.js';
 import { CaughtFailures, type Fallible, type StoredFailure } from './caught-failures.js';
@@ -358,7 +357,7 @@ export class RecordedCalls implements Calls {
   async #afterAttempt<T>({ by }: CallSpec, write: (call: Call) => Promise<T>): Promise<T> {
     const { id, tasks } = this.#deps;
     const task = await tasks.find(id);
-    if (task !== undefined && !isFinalState(task.status)) throw LeaseLost(id);
+    if (task !== undefined && !isFinal(task.status)) throw LeaseLost(id);
     return write({ by });
   }
 

@@ -5,7 +5,7 @@ import { within } from '../../../base/async/within.js';
 import { propertyOf } from '../../../base/errors/record.js';
 import type { StepRun } from '../../data/output/segments.js';
 import { Interrupted } from '../../queue/task/errors.js';
-import { isFinalState } from '../../queue/task/rules/states.js';
+import { isFinal } from '../../tasks/contract.js';
 import { isInternal, type TimedEnd, type WaitEntry } from '../histories/history.js';
 import { encodeNote } from '../histories/notes.js';
 import type { Replayed } from '../histories/progress/progress.js';
@@ -282,7 +282,7 @@ export class CodeRunner {
     const { id, client } = this.#deps.host;
     const { instance } = client;
     const task = await throughOutages(instance, instance.ending, () => instance.ports.tasks.find(id));
-    return task === undefined || isFinalState(task.status);
+    return task === undefined || isFinal(task.status);
   }
 
   /**

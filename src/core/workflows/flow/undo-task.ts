@@ -5,7 +5,7 @@ import { errorRecord } from '../../../base/errors/record.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
 import { toPriority } from '../../../base/priority.js';
-import { isFinalState } from '../../queue/task/rules/states.js';
+import { isFinal } from '../../tasks/contract.js';
 import { DEAD_TASK } from '../../tasks/replay/advice.js';
 import type { History } from '../engine/history.js';
 import type { Host } from '../engine/host.js';
@@ -62,7 +62,7 @@ export async function awaitUndoTask(attempt: Host, history: History): Promise<vo
   if (undo === undefined) return;
   const status = (await throughOutages(client.instance, signal, () => client.instance.ports.tasks.find(undo)))?.status;
   if (status === 'blocked') return;
-  if (status !== undefined && !isFinalState(status)) throw attempt.suspend({ kind: 'suspended', for: [undo] });
+  if (status !== undefined && !isFinal(status)) throw attempt.suspend({ kind: 'suspended', for: [undo] });
   if (status !== undefined && status !== 'completed')
     throw UndoFailed(id, undo, { cause: { code: DEAD_TASK, message: undo }, details: { undo } });
   const { undone } = history.progress.compensation;

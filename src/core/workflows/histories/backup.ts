@@ -11,9 +11,8 @@ import { placeOf } from '../../queue/task/lineage.js';
 import { FROM_MESSAGE } from '../../queue/task/rules/from-message.js';
 import { undoneBy } from '../../queue/task/rules/of-workflow.js';
 import { APPROVAL } from '../../queue/task/rules/reserved-keys.js';
-import { isFinalState } from '../../queue/task/rules/states.js';
 import type { ApprovalAnswer } from '../../queue/task/store-types.js';
-import type { Task, TaskMessage } from '../../tasks/contract.js';
+import { isFinal, type Task, type TaskMessage } from '../../tasks/contract.js';
 import { recoveryStoreOf } from './conclusions.js';
 import { WorkflowNotSaved } from './errors.js';
 import { deferralFor } from './needs-database.js';
@@ -207,7 +206,7 @@ export class WorkflowBackup implements TaskBackup {
         const submission = { text: JSON.stringify({ ...saved, body, editNeedsApproval } satisfies Submission) };
         await ports.workflows.write(id, { submission, ...(editNeedsApproval && { set: { isApproved: null } }) });
       }
-      if (history.ended?.as === 'failed' && !isFinalState(task.status))
+      if (history.ended?.as === 'failed' && !isFinal(task.status))
         await ports.workflows.write(id, { token: history.token, set: { status: 'running', ended: null } });
     };
     // The task runs again in any case, so the replay must not be reported as failed.

@@ -3,8 +3,8 @@
 import type { CoreInstance } from '../../instance.js';
 import type { Conclusion } from '../../ports/recovery/store.js';
 import { endGraceOf } from '../../queue/attempt/grace.js';
-import { isFinalState } from '../../queue/task/rules/states.js';
 import { cachedBy } from '../../tasks/cached.js';
+import { isFinal } from '../../tasks/contract.js';
 import { conclude, conclusionOf, readStepTasks, recoveryStoreOf } from './conclusions.js';
 import { arrivedFor } from './missed-wakeups.js';
 import { adopt } from './ownership.js';
@@ -22,7 +22,7 @@ export async function catchUp(instance: CoreInstance, history: StoredWorkflow, i
   // A token is the time of its attempt in µs. A task that an earlier recovery stored has none, but reflects those before it.
   const hasRunSince = token > (facts.token || facts.submittedAt * 1000);
   if (facts.state === 'dead' && ended?.as === 'failed' && (ended.death ?? 1) <= facts.deaths) return;
-  if (isFinalState(facts.state) && !hasRunSince) return;
+  if (isFinal(facts.state) && !hasRunSince) return;
   const task = await ports.tasks.find(id);
   if (task === undefined || !(await adopt(instance, history, task))) return;
 

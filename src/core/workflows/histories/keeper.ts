@@ -6,8 +6,7 @@ import { partitionOf } from '../../../base/partitions.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
 import { HISTORY_APPROVAL } from '../../queue/task/rules/reserved-keys.js';
-import { isFinalState } from '../../queue/task/rules/states.js';
-import type { Task } from '../../tasks/contract.js';
+import { isFinal, type Task } from '../../tasks/contract.js';
 import { expiresAt, hasDeadLetter, hasReceiver } from './expiry.js';
 import { hasLostEntries } from './history-marks.js';
 import { isMessage } from './missed-wakeups.js';
@@ -84,7 +83,7 @@ async function check(instance: CoreInstance, workflow: StoredWorkflow, retention
     return ports.workflows.delete(id, startedAt);
   }
   if (workflow.isSaved === true) await completeRecovery(instance, workflow, task);
-  if (isFinalState(task.status)) {
+  if (isFinal(task.status)) {
     await recordEndOf(instance, workflow, task);
     return keep(untilExpiry(Date.parse(task.finished_at!)));
   }

@@ -10,8 +10,7 @@ import type { CoreInstance } from '../../instance.js';
 import { pausesWork } from '../../ports/recovery/contract.js';
 import type { HistoryRecorder } from '../../queue/deps.js';
 import { EVENT, INBOX } from '../../queue/task/rules/reserved-keys.js';
-import { isFinalState } from '../../queue/task/rules/states.js';
-import type { Task, TaskReason } from '../../tasks/contract.js';
+import { isFinal, type Task, type TaskReason } from '../../tasks/contract.js';
 import { conclude, conclusionOf, recoveryStoreOf } from './conclusions.js';
 import { WorkflowEnded, WorkflowFull, WorkflowNotFound } from './errors.js';
 import type { AnswerEntry, MessageEntry } from './history.js';
@@ -78,7 +77,7 @@ export async function sendMessage(
     if (await instance.backup.recover(id)) task = await ports.tasks.observe({ id, keys: [target] });
   }
   if (task.outcome !== 'seen') throw WorkflowNotFound(id);
-  if (isFinalState(task.state)) throw WorkflowEnded(id, task.state);
+  if (isFinal(task.state)) throw WorkflowEnded(id, task.state);
   if (task.values[0] !== undefined) return false;
   await requireStoreOf(instance, id);
   let entry: MessageEntry = { kind: 'message', ...message, data: JSON.parse(text), at: task.now };
@@ -144,7 +143,7 @@ async function restoreCompletion(instance: CoreInstance, id: string): Promise<vo
   const history = await workflows.find(id);
   const conclusion = history?.ended?.as === 'completed' ? await conclusionOf(instance, history) : undefined;
   const task = conclusion && (await tasks.find(id));
-  if (task === undefined || isFinalState(task.status)) return;
+  if (task === undefined || isFinal(task.status)) return;
   if (await adopt(instance, history!, task)) await conclude(instance, history!, conclusion!);
 }
 
@@ -176,7 +175,7 @@ export async function recordEnd(instance: CoreInstance, id: string): Promise<voi
 export async function recordEndOf(instance: CoreInstance, history: StoredWorkflow, task: Task): Promise<void> {
   const { ports, emitter } = instance;
   const { id, type, token, startedAt } = history;
-  if (!isFinalState(task.status) || !(await adopt(instance, history, task))) return;
+  if (!isFinal(task.status) || !(await adopt(instance, history, task))) return;
   const phase = task.status === 'dead' ? 'failed' : task.status === 'completed' ? 'completed' : 'cancelled';
   const status = phase === 'completed' ? phase : 'failed';
   if (history.ended?.as === phase) return;

@@ -3,9 +3,9 @@
 
 import type { CoreInstance } from '../../instance.js';
 import { APPROVAL, REFUSAL } from '../../queue/task/rules/reserved-keys.js';
-import { isFinalState } from '../../queue/task/rules/states.js';
 import type { ApprovalAnswer } from '../../queue/task/store-types.js';
 import { approvalAmbiguous } from '../../tasks/approvals/command.js';
+import { isFinal } from '../../tasks/contract.js';
 import type { StoredAnswer } from '../../tasks/rules/approvals.js';
 import { type AnswerEntry, type Numbered, questionOf, type WaitEntry } from './history.js';
 import { WAKE_MS } from './outside.js';
@@ -19,7 +19,7 @@ export async function answerInHistory(instance: CoreInstance, id: string, how: A
   const history = await ports.workflows.find(id);
   if (history === undefined || history.ended !== undefined) return false;
   const seen = await ports.tasks.observe({ id });
-  if (seen.outcome !== 'seen' || isFinalState(seen.state)) return false;
+  if (seen.outcome !== 'seen' || isFinal(seen.state)) return false;
   if ((history.firstOwner ?? history.owner ?? seen.submittedAt) === seen.submittedAt) return false;
   const progress = await readProgress(ports.workflows, history);
   let isAnswered = false;

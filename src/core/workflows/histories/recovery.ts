@@ -11,9 +11,8 @@ import type { NewTask, SubmitContext } from '../../queue/submit/store.js';
 import type { SubmittedWith } from '../../queue/task/backup.js';
 import { inherit, originBelow } from '../../queue/task/lineage.js';
 import { FROM_MESSAGE, isFromMessage } from '../../queue/task/rules/from-message.js';
-import { isFinalState } from '../../queue/task/rules/states.js';
 import type { ReadyTask } from '../../queue/task/store-types.js';
-import type { Task, TaskMessage } from '../../tasks/contract.js';
+import { isFinal, type Task, type TaskMessage } from '../../tasks/contract.js';
 import { conclude, conclusionOf, readStepTasks, recoveryStoreOf } from './conclusions.js';
 import { WorkflowNotRecovered } from './errors.js';
 import { adopt } from './ownership.js';
@@ -133,7 +132,7 @@ export async function completeRecovery(instance: CoreInstance, history: StoredWo
   if (!(await adopt(instance, history, task))) return;
   if (undo !== undefined && ended?.as !== 'completed' && (await ports.tasks.missing([undo])).length > 0)
     await storeUndoTask(instance, task, history);
-  if (ended === undefined || isFinalState(task.status)) return;
+  if (ended === undefined || isFinal(task.status)) return;
   if (task.due_at !== isoTime(NEVER) && !isCancelledByCaller(history)) {
     // The task or one of its dependencies was replayed. If an attempt has begun since the history was read, the token
     // is stale.

@@ -3,9 +3,8 @@ import { z } from 'zod';
 import type { Scope } from '../../access/contract.js';
 import type { TaskCursor } from '../../queue/task/lookup.js';
 import { undoneBy } from '../../queue/task/rules/of-workflow.js';
-import { isFinalState } from '../../queue/task/rules/states.js';
 import type { CoreStores } from '../../stores.js';
-import { taskState } from '../../tasks/contract.js';
+import { isFinal, taskState } from '../../tasks/contract.js';
 import { findInScope } from '../../tasks/scope.js';
 
 const PAGE = 1000;
@@ -90,7 +89,7 @@ export async function takeSurvey(stores: SurveyStores, options: SurveyOptions): 
 }
 
 async function* unrecordedTasks({ tasks }: SurveyStores, { recorded, tenant, scope, signal }: SurveyOptions) {
-  const states = taskState.options.filter((state) => !isFinalState(state));
+  const states = taskState.options.filter((state) => !isFinal(state));
   let from: TaskCursor | undefined;
   do {
     signal?.throwIfAborted();

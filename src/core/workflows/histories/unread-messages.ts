@@ -17,8 +17,8 @@ import { failedWith, type SettleDeps } from '../../queue/attempt/settle.js';
 import { needQueues } from '../../queue/deliver/agent-queues.js';
 import { requireOwn } from '../../queue/submit/tenant-names.js';
 import { withInputLoaded } from '../../queue/task/large-input.js';
-import { isFinalState } from '../../queue/task/rules/states.js';
 import { submitTask } from '../../tasks/client.js';
+import { isFinal } from '../../tasks/contract.js';
 import { ManagerWorker } from '../../tasks/on-behalf/manager-worker.js';
 import { MessageUnread } from './errors.js';
 import { requireRepeat } from './known-event.js';
@@ -47,7 +47,7 @@ const unreadMessage = z.object({
 export async function keepUnreadMessages(instance: CoreInstance, id: string): Promise<void> {
   const { ports, config, values } = instance;
   const task = await ports.tasks.find(id);
-  if (task !== undefined && !isFinalState(task.status)) return;
+  if (task !== undefined && !isFinal(task.status)) return;
   // Read after the task, so that it has every step that consumed a message.
   const history = await ports.workflows.find(id);
   if (history === undefined || (task === undefined && history.ended === undefined)) return;
@@ -87,7 +87,7 @@ async function deliver(instance: CoreInstance, { grant, message }: ClaimedTask):
   if (unread?.every(({ number }) => number !== accepted.entry)) return readBy(accepted.by);
   // A workflow that was replayed may still read it.
   if (workflow === accepted.by) {
-    const retryable = recipient !== undefined && !isFinalState(recipient.status);
+    const retryable = recipient !== undefined && !isFinal(recipient.status);
     return failedWith(
       MessageUnread(workflow, to === 'event' ? `the event '${name}'` : `a message of its inbox '${name}'`),
       { retryable, retryAfterMs: RECHECK_MS },

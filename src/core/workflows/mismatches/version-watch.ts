@@ -2,7 +2,7 @@
 // report them before they wake up, without reading any workflow. Only the leader counts.
 import { repeat, type Service } from '../../../base/async/service.js';
 import type { CoreInstance, CorePorts } from '../../instance.js';
-import { isFinalState } from '../../queue/task/rules/states.js';
+import { isFinal } from '../../tasks/contract.js';
 import { FIRST_VERSION } from '../histories/rules.js';
 import type { StoredWorkflow } from '../histories/store.js';
 import type { MissingVersion } from './store.js';
@@ -51,7 +51,7 @@ async function isCurrent({ clock, tasks }: CorePorts, count: Count, offered: Off
   if (count.offers !== textOf(offered) || clock.monotonic() >= count.validUntil) return false;
   const examples = count.missing.map(({ example }) => example);
   if (examples.length === 0) return true;
-  return (await tasks.findTreeTasks(examples)).filter(({ status }) => !isFinalState(status)).length === examples.length;
+  return (await tasks.findTreeTasks(examples)).filter(({ status }) => !isFinal(status)).length === examples.length;
 }
 
 async function recount(ports: CorePorts, offered: OfferedVersions, signal: AbortSignal): Promise<Count> {
@@ -82,7 +82,7 @@ async function missingAmong(
   );
   if (suspects.length === 0) return [];
   const found = await tasks.findTreeTasks([...new Set(suspects.map(({ example }) => example))]);
-  const types = new Map(found.filter(({ status }) => !isFinalState(status)).map((task) => [task.id, task.capability]));
+  const types = new Map(found.filter(({ status }) => !isFinal(status)).map((task) => [task.id, task.capability]));
   return suspects.filter(({ type, example }) => types.get(example) === type);
 }
 

@@ -10,7 +10,8 @@ import type { Script } from '../../../base/redis/script.js';
 import type { Random } from '../../../base/time/clock.js';
 import { readUses } from '../../../core/policies/limits/uses.js';
 import { FROM_MESSAGE } from '../../../core/queue/task/rules/from-message.js';
-import { isFinalState, type StoredState } from '../../../core/queue/task/rules/states.js';
+import type { StoredState } from '../../../core/queue/task/rules/states.js';
+import { isFinal } from '../../../core/tasks/contract.js';
 import { toDependency } from '../../../core/tasks/queries/records.js';
 import { StoredData, type StoredTask, taskIdOf } from '../stored-data.js';
 import type { Entry } from './history.js';
@@ -78,7 +79,7 @@ export class RecordedServer extends EmbeddedServer {
   }
 
   hasUnfinishedTask(): boolean {
-    return [...this.#seen.values()].some(({ state }) => !isFinalState(state as StoredState));
+    return [...this.#seen.values()].some(({ state }) => !isFinal(state as StoredState));
   }
 
   /** @internal */

@@ -16,9 +16,8 @@ import { newTraceparent, parseTraceparent } from '../../../base/telemetry/tracin
 import { refusalError } from '../../../core/queue/policy.js';
 import { oweStored } from '../../../core/queue/replies/owe.js';
 import { isForeign, type Owned, ownedBy } from '../../../core/queue/submit/tenant-names.js';
-import { isFinalState } from '../../../core/queue/task/rules/states.js';
 import { type Untrusted, untrustedFrom } from '../../../core/queue/task/untrusted/contract.js';
-import { sourceId, TASK_STATES } from '../../../core/tasks/contract.js';
+import { isFinal, sourceId, TASK_STATES } from '../../../core/tasks/contract.js';
 import { findRoot, findTasks } from '../../../core/tasks/views/list.js';
 import { requireRepeat } from '../../../core/workflows/histories/known-event.js';
 import { sendMessage } from '../../../core/workflows/histories/outside.js';
@@ -73,7 +72,7 @@ const MAX_ID_CHARS = 200;
 const MAX_REASON_CHARS = 500;
 /** How many workflows with the same labels are searched for one without a tenant. */
 const MAX_RECIPIENTS = 1000;
-export const UNFINISHED_STATES = TASK_STATES.filter((state) => !isFinalState(state));
+export const UNFINISHED_STATES = TASK_STATES.filter((state) => !isFinal(state));
 
 /** The source with which a trigger on a webhook or queue marks its work. */
 export const sourceOf = ({ name, when }: EventTrigger): string => `${'queue' in when ? 'queue' : 'webhook'}:${name}`;

@@ -14,7 +14,7 @@ import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../../core/catalog.js';
 import { RUN, TASK } from '../../../core/policies/keys.js';
 import { isConfirmed, RECHECK_MS, undeferred } from '../../../core/queue/deliver/rules/outbox.js';
-import { isFinalState } from '../../../core/queue/task/rules/states.js';
+import { isFinal } from '../../../core/tasks/contract.js';
 import { replies } from '../../../core/tasks/queries/reading.js';
 import { type TaskReply, toTaskSnapshot } from './replies.js';
 import type { AuditStore, DependencySnapshot, RunSnapshot, TaskSnapshot, TaskSubject, UnclaimedTask } from './store.js';
@@ -172,7 +172,7 @@ export class RedisAuditStore implements AuditStore {
       for (const state of states as (NonNullable<DependencySnapshot['state']> | null)[]) {
         if (state === null) continue;
         counted.stored += 1;
-        if (!isFinalState(state)) continue;
+        if (!isFinal(state)) continue;
         counted.over += 1;
         if (state !== 'completed') counted.finishedFailed += 1;
       }

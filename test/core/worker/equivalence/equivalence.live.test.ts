@@ -1,7 +1,7 @@
 // A sample of the property test on real servers. Many programs run concurrently while their agent is replaced
 // repeatedly.
 import { setTimeout as delay } from 'node:timers/promises';
-import { isFinalState } from '../../../../src/core/queue/task/rules/states.js';
+import { isFinal } from '../../../../src/core/tasks/contract.js';
 import { eventually } from '../../../support/eventually.js';
 import { describeWithPostgres, postgresUrl } from '../../../support/postgres.js';
 import { type Settings, type World, world } from '../../../support/world.js';
@@ -63,7 +63,7 @@ async function differences({ client }: World, seed: number, { program, recording
   const [{ status, output, error }] = await Promise.all([ended, ...operationsOf(program.body).map(call)]);
   await eventually(
     () => client.task(`${id}.undo-1`),
-    (undo) => undo === undefined || isFinalState(undo.status),
+    (undo) => undo === undefined || isFinal(undo.status),
   );
   const expected = await interpret(program, anyTiming(program));
   const outcome = status === 'completed' ? `returns ${output}` : `throws ${ownMessage(error)}`;

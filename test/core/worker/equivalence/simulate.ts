@@ -3,7 +3,8 @@
 import type { Client } from '../../../../src/app/client/client.js';
 import type { Ports } from '../../../../src/app/instance.js';
 import { StoreUnavailable } from '../../../../src/base/errors/errors.js';
-import { isFinalState, type StoredState } from '../../../../src/core/queue/task/rules/states.js';
+import type { StoredState } from '../../../../src/core/queue/task/rules/states.js';
+import { isFinal } from '../../../../src/core/tasks/contract.js';
 import { type Entry, isInternal } from '../../../../src/core/workflows/histories/history.js';
 import { Progress } from '../../../../src/core/workflows/histories/progress/progress.js';
 import { Fleet, type Self } from '../../../../src/interfaces/testing/simulation/fleet.js';
@@ -162,7 +163,7 @@ class Simulation {
     const id = this.#id!;
     const until = this.#cancelledAt ?? this.#now;
     const task = (await this.#client.task(id))!;
-    const ended = isFinalState(task.status) ? await this.#client.outcome(id) : undefined;
+    const ended = isFinal(task.status) ? await this.#client.outcome(id) : undefined;
     const outcomes: Record<string, string> = {
       completed: `returns ${ended?.output}`,
       dead: `throws ${ownMessage(ended?.error)}`,
@@ -173,8 +174,7 @@ class Simulation {
       // A program may end without reading its events.
       .filter(([, { capability }]) => capability !== 'muster-inbox')
       .filter(
-        ([, { state, capability }]) =>
-          !isFinalState(state as StoredState) || (state === 'dead' && capability !== 'work'),
+        ([, { state, capability }]) => !isFinal(state as StoredState) || (state === 'dead' && capability !== 'work'),
       )
       .map(([other, { state }]) => `${other} is ${state}`);
     const relative = (key: string, value: unknown) =>

@@ -2,7 +2,6 @@
 // where safe, repaired. test/modules/views/audit/audit.live.test.ts injects the same drift into Redis.
 
 import * as fc from 'fast-check';
-import { TRANSITIONS } from '../../../../src/core/queue/task/rules/states.js';
 import { RedisAuditStore } from '../../../../src/modules/views/audit/redis-store.js';
 import { type Finding, INVARIANTS, RULES } from '../../../../src/modules/views/audit/rules/invariants.js';
 import { checkLetter, checkLetterQueue, expectedLetter } from '../../../../src/modules/views/audit/rules/letter.js';
@@ -15,6 +14,7 @@ import { caseCount } from '../../../support/seeds.js';
 import { playRandom } from '../../../support/task-commands.js';
 import { type EmbeddedTasks, embeddedTasks } from '../../../support/task-model.js';
 import { Stage, type TaskStoreWorld } from '../../../support/task-stage.js';
+import { TRANSITIONS } from '../../../support/task-states.js';
 
 async function snapshotsOf({ redis, keys, clock }: LiveTasks) {
   const audits = new RedisAuditStore(redis, keys, { now: () => clock.now() });

@@ -1,7 +1,7 @@
 // The order in which a sweep ends tasks, and the sentences that explain a cancelled tree.
 import { splitTaskId } from '../../../../base/names.js';
+import { isFinal } from '../../../tasks/contract.js';
 import type { NewTask, SubmitContext } from '../../submit/store.js';
-import { isFinalState } from '../../task/rules/states.js';
 import type { CancelMark, CoveredTask } from './store.js';
 
 const RUN_TOP = '#run:';
@@ -52,7 +52,7 @@ export function cancelledText({ top, by = '' }: Pick<CancelMark, 'top'> & Partia
 export function cancelOrder(tasks: readonly CoveredTask[]): CoveredTask[] {
   const runOf = ({ id }: CoveredTask): string => splitTaskId(id).run;
   const busyRuns = new Set(tasks.filter(({ state }) => state === 'running').map(runOf));
-  const unfinished = tasks.filter(({ state }) => !isFinalState(state));
+  const unfinished = tasks.filter(({ state }) => !isFinal(state));
   const minHops = new Map<string, number>();
   for (const task of unfinished) minHops.set(runOf(task), Math.min(task.hops, minHops.get(runOf(task)) ?? task.hops));
   return unfinished

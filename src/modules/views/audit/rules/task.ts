@@ -7,7 +7,7 @@ import { waitQueueName } from '../../../../core/policies/limits/wait-queue-name.
 import { DISPATCH_MS, isConfirmed } from '../../../../core/queue/deliver/rules/outbox.js';
 import { ORDER_FAULTS } from '../../../../core/queue/submit/rules/order.js';
 import { APPROVAL, ORDER } from '../../../../core/queue/task/rules/reserved-keys.js';
-import { isFinalState } from '../../../../core/queue/task/rules/states.js';
+import { isFinal } from '../../../../core/tasks/contract.js';
 import type { DependencySnapshot, RecordSnapshot, TaskSnapshot } from '../store.js';
 import { type Finding, INVARIANTS, type MainPlace, type Repair, RULES, type RuleName } from './invariants.js';
 
@@ -257,7 +257,7 @@ function checkLimit(seen: TaskSnapshot, record: RecordSnapshot): Finding[] {
 function checkDeadline(seen: TaskSnapshot, { state, timeoutMs, deadlineAt }: RecordSnapshot): Finding[] {
   const at = seen.deadline;
   const timed = state === 'running' && timeoutMs !== undefined;
-  if (isFinalState(state) || (!timed && deadlineAt === undefined)) {
+  if (isFinal(state) || (!timed && deadlineAt === undefined)) {
     return at === undefined ? [] : [found(seen, 'deadline', `it is ${state}, but is in the deadline index`)];
   }
   if (at === undefined)
@@ -277,7 +277,7 @@ function checkEnd(seen: TaskSnapshot, record: RecordSnapshot): Finding[] {
         `it is ${state}${fell ? ' because of a dependency' : ''}, but a dead letter is about to be published`,
       ),
     );
-  const over = isFinalState(state);
+  const over = isFinal(state);
   if (over && seen.dependents > 0 && !seen.releasing)
     findings.push(
       found(seen, 'releasing', `it is ${state}, but ${seen.dependents} of its dependents were not notified`),
@@ -309,7 +309,7 @@ function checkUnique(seen: TaskSnapshot, { state, unique }: RecordSnapshot): Fin
   const waits = state === 'blocked' || state === 'scheduled' || state === 'limited' || state === 'ready';
   return seen.uniques.flatMap((digest) => {
     const own = unique?.digest === digest;
-    if (own && (waits || (unique.until === 'finished' && !isFinalState(state)))) return [];
+    if (own && (waits || (unique.until === 'finished' && !isFinal(state)))) return [];
     return [found(seen, 'unique', `it is ${state}, but holds a unique key`, { unique: digest })];
   });
 }

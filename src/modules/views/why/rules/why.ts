@@ -9,10 +9,10 @@ import { CHANGED_CODE_ERRORS, RATE_LIMIT_WAIT } from '../../../../core/queue/att
 import { cancelledText } from '../../../../core/queue/graph/cancellation/rules.js';
 import { RESUMED, undoneBy } from '../../../../core/queue/task/rules/of-workflow.js';
 import { APPROVAL, ORDER } from '../../../../core/queue/task/rules/reserved-keys.js';
-import { isFinalState } from '../../../../core/queue/task/rules/states.js';
 import { chainText, UNTRUSTED_APPROVAL } from '../../../../core/queue/task/untrusted/rules.js';
 import { STALL_ADVICE } from '../../../../core/registry/stalls.js';
 import { approveCommand } from '../../../../core/tasks/approvals/command.js';
+import { isFinal } from '../../../../core/tasks/contract.js';
 import { RELAY_ADVICE } from '../../../../core/tasks/pending.js';
 import { attemptsBegun, countedAttempt } from '../../../../core/tasks/rules/attempt-count.js';
 import { stateName } from '../../../../core/tasks/rules/state-names.js';
@@ -96,7 +96,7 @@ function explainMissing({ id, open, whereabouts, refusal }: WhySnapshot): Explai
 
 function explain(snapshot: StoredTaskSnapshot): Explained {
   const { mark, task, managers } = snapshot;
-  if (mark !== undefined && !isFinalState(task.status)) {
+  if (mark !== undefined && !isFinal(task.status)) {
     const next =
       managers > 0
         ? 'a manager ends it within seconds'
