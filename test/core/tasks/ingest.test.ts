@@ -12,6 +12,7 @@ import { StoreUnavailable } from '../../../src/base/errors/errors.js';
 import { loadConfig } from '../../../src/base/process/config.js';
 import { sleep } from '../../../src/base/time/clock.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
+import { HEAD_START_MS } from '../../../src/core/queue/deliver/arrival-order.js';
 import { capability } from '../../../src/core/worker/capability.js';
 import { Fleet, KINDS } from '../../support/three-agents.js';
 
@@ -105,7 +106,7 @@ it('agents run published tasks while no manager runs, and a later manager stores
   await until((await manager()).stop());
   const worker = await join();
   await publish({ messageId: 'early', body: work({ parameters: 1, route: 'least-connections', order_key: 'k' }) });
-  await advance(3000);
+  await advance(HEAD_START_MS + 3000);
   await until(worker.stop());
   await publish({ messageId: 'late' });
   expect([ran, copies()]).toEqual([[1], 2]);

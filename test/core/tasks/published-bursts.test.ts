@@ -41,7 +41,7 @@ it('an agent stores the tasks of a burst, and runs each once', async () => {
   await publishBurst();
   await world.advance(HEAD_START_MS + 1000);
   expect(ran.toSorted((a, b) => a - b)).toEqual(Array.from({ length: BURST }, (_, n) => n));
-  expect(await world.until(world.client.tasks({ status: 'completed' }))).toHaveLength(BURST);
+  expect(await world.until(world.client.tasks({ states: ['completed'] }))).toHaveLength(BURST);
   expect(await ports().bus.inspect('muster.ingest')).toMatchObject({ messages: 0 });
 });
 
@@ -75,7 +75,7 @@ it('a repair reaches a whole burst without waiting for the head start', async ()
   await publishBurst();
   expect(await stored()).toBeLessThan(BURST);
   const began = world.clock.monotonic();
-  const report = await world.until(world.client.cancelTasks({ capability: 'work' }));
+  const report = await world.until(world.client.backlog.cancel({ capability: 'work' }));
   expect(report).toMatchObject({ changed: BURST });
   expect(world.clock.monotonic() - began).toBeLessThan(HEAD_START_MS / 2);
 });
