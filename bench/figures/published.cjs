@@ -1,4 +1,4 @@
-// Tasks that another program publishes to the exchange, beside BullMQ, raw amqplib and release 0.6.0. Muster and BullMQ
+// Tasks that another program publishes to the exchange, beside BullMQ, a bare consumer and release 0.6.0. Muster and BullMQ
 // both keep their finished work.
 const { cpuOf, cpuRatio, splitOf, withCpu } = require('../cpu.cjs');
 const { begunOf, drainRate } = require('../marks.cjs');
@@ -9,6 +9,7 @@ const { compared, inTurn } = require('../rounds.cjs');
 
 const RELEASE = '66078be2f';
 const UNCONFIRMED = 100;
+const COUNTS = { live: 30_000, backlog: 10_000 };
 /** For withCpu(): the whole measurement counts. */
 const NO_WARM_UP = { warmMs: 0, ms: 1 };
 
@@ -61,7 +62,7 @@ async function backlog(stage, side, count) {
 
 /** Measures the sides in turn. Resolves to a function that compares two of them, by name. */
 async function race(world, stage, figure, sides, measure) {
-  const count = world.quick ? 1000 : 30_000;
+  const count = world.quick ? 1000 : COUNTS[measure.name];
   for (const side of sides) {
     // Declares the queues.
     await side.join();
@@ -92,20 +93,17 @@ async function race(world, stage, figure, sides, measure) {
 }
 
 async function published(world, figure, measure, releaseTarget) {
-  const { amqpUrl } = world;
   const stage = world.stage();
   const sides = [
     await openPublished(world, stage, figure, 'muster'),
     await openPublished(world, stage, figure, RELEASE, releaseRoot(RELEASE)),
     await openBullmq(world, stage),
     await openFloor(world, stage, figure),
-    await openBaseline(stage, 'raw', 'raw/published.cjs', { amqpUrl, prefix: `${figure}-raw` }),
   ];
   const compare = await race(world, stage, figure, sides, measure);
   return [
     compare('muster', 'bullmq', 'BullMQ jobs', 1),
     compare('muster', 'floor', 'the bare consumer'),
-    compare('muster', 'raw', 'raw amqplib', 0.5),
     compare('muster', RELEASE, RELEASE, releaseTarget),
   ];
 }

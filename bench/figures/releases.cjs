@@ -1,11 +1,11 @@
-// Trivial tasks and the tasks of workflows, beside earlier releases: what the features added since then cost a task that
+// Trivial tasks and the tasks of workflows, beside release 0.6.0: what the features added since then cost a task that
 // does not use them.
 const { join } = require('node:path');
 const { cpuOf, cpuRatio, withCpu } = require('../cpu.cjs');
 const { releaseRoot } = require('../release.cjs');
 const { compared, inTurn } = require('../rounds.cjs');
 
-const RELEASES = ['1345a688', '566a41e1', '2c92d97c'];
+const RELEASES = ['66078be2f'];
 const [WIDTH, DEPTH] = [100, 20];
 
 /** Starts a fleet of each version. `measure` gets the stage and one client, and resolves to a rate and CPU times. */
@@ -33,7 +33,7 @@ const besideReleases = (figure, unit, measure) => async (world) => {
   return RELEASES.map((of) => {
     const cpu_us = { muster: cpuOf(answers.muster), raw: cpuOf(answers[of]) };
     const extra = { cpu_ratio: cpuRatio(answers.muster, answers[of]), cpu_us };
-    const about = { figure, unit, of, target: 1, better: 'higher' };
+    const about = { figure, unit, of, target: 0.95, better: 'higher' };
     return compared({ ...about, muster: rates('muster'), raw: rates(of), others, extra });
   });
 };

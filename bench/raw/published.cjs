@@ -1,15 +1,13 @@
-// Plain amqplib: a program that publishes tasks to an exchange, or the baseline's consumer of such tasks.
+// Plain amqplib: a program that publishes tasks to an exchange.
 const { randomUUID } = require('node:crypto');
 const amqplib = require('amqplib');
 const { actor } = require('../actor.cjs');
-const { noting, submitting } = require('../marks.cjs');
+const { submitting } = require('../marks.cjs');
 
 const CAPABILITY = 'bench-mark';
 const KEY = `task.${CAPABILITY}.p2`;
-const marks = noting();
 let connection;
 let publisher;
-let consumer;
 let exchange;
 let lastId;
 /** Set if it publishes to a queue of its own, as an application that knows nothing of Muster. */
@@ -41,20 +39,7 @@ actor({
     );
     return backlog(to - from, Math.min(window, to - from));
   },
-  ...marks.commands,
   lastId: () => lastId,
   depth: async (queue) => (await publisher.checkQueue(queue)).messageCount,
-  async join(prefetch) {
-    consumer = await connection.createChannel();
-    await consumer.assertExchange(exchange, 'topic');
-    const { queue } = await consumer.assertQueue(exchange, { arguments: { 'x-queue-type': 'quorum' } });
-    await consumer.bindQueue(queue, exchange, KEY);
-    await consumer.prefetch(prefetch);
-    await consumer.consume(queue, (message) => {
-      marks.note(JSON.parse(message.content).parameters);
-      consumer.ack(message);
-    });
-  },
-  leave: () => consumer.close(),
   close: () => connection.close(),
 });

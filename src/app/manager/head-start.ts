@@ -2,7 +2,7 @@
 // burst, the manager therefore reads the copies of published tasks late, and then finds most of their tasks stored.
 //
 // RabbitMQ does not tell a consumer how old a message is. So the manager counts the copies at intervals, and reads each
-// one interval after it was first counted. Invariant: a copy is held back for at most two intervals from its publication.
+// one interval after it was first counted. Invariant: a copy is held back for at most two intervals in total.
 
 import { reportFailure } from '../../base/async/service.js';
 import { INGEST_PREFETCH } from '../../base/bus/topology.js';
@@ -24,8 +24,10 @@ export class HeadStart {
   /** The latest copy that may be read. ALL outside a burst. */
   #released = ALL;
   readonly #held: { readonly copy: number; readonly release: () => void }[] = [];
-  /** Outside a burst: when the current interval began, on the monotonic clock, and the latest copy before it. */
-  #interval = { at: Number.NEGATIVE_INFINITY, after: 0 };
+  /** Only later copies can begin a burst. Those that were counted in the queue have had their head start. */
+  #counted = 0;
+  /** Outside a burst: when the current interval began, on the monotonic clock. */
+  #countedAt = Number.NEGATIVE_INFINITY;
   #suspendedUntil = Number.NEGATIVE_INFINITY;
   #cancelTimer: Cancel | undefined;
 
@@ -55,21 +57,24 @@ export class HeadStart {
 
   #isBurst(): boolean {
     const now = this.#now;
-    if (now - this.#interval.at >= this.#intervalMs) this.#interval = { at: now, after: this.#arrived };
-    return this.#arrived - this.#interval.after >= BURST && now >= this.#suspendedUntil;
+    if (now - this.#countedAt >= this.#intervalMs) {
+      this.#counted = Math.max(this.#counted, this.#arrived);
+      this.#countedAt = now;
+    }
+    return this.#arrived - this.#counted >= BURST && now >= this.#suspendedUntil;
   }
 
-  /** Releases the copies up to `counted`, and counts the later ones. Fewer than `min` end the burst after this interval. */
-  #nextInterval(counted: number, min = BURST): void {
+  /** Releases the copies up to `upTo`, and counts the later ones. Fewer than `min` end the burst after this interval. */
+  #nextInterval(upTo: number, min = BURST): void {
     const { ports, emitter } = this.#instance;
-    this.#release(counted);
-    if (counted === ALL) return;
+    this.#release(upTo);
+    if (upTo === ALL) return;
     let next = ALL;
     this.#cancelTimer = ports.clock.after(this.#intervalMs, () => this.#nextInterval(next));
     ports.bus.inspect(this.#queue).then(
       (queue) => {
-        const published = this.#arrived + (queue?.messages ?? 0);
-        if (published - counted >= min) next = published;
+        this.#counted = this.#arrived + (queue?.messages ?? 0);
+        if (this.#counted - upTo >= min) next = this.#counted;
       },
       (error) => reportFailure(emitter, 'ingest', error),
     );

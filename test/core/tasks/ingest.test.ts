@@ -7,7 +7,7 @@ import { startManager } from '../../../src/app/manager/manager.js';
 import { MemoryWorld, portsOf } from '../../../src/app/memory-stores.js';
 import { ingestQueue } from '../../../src/base/bus/names.js';
 import type { OutgoingMessage } from '../../../src/base/bus/port.js';
-import { capabilityTopology, ingestTopology, malformedQueue } from '../../../src/base/bus/topology.js';
+import { capabilityTopology, INGEST_PREFETCH, ingestTopology, malformedQueue } from '../../../src/base/bus/topology.js';
 import { StoreUnavailable } from '../../../src/base/errors/errors.js';
 import { loadConfig } from '../../../src/base/process/config.js';
 import { sleep } from '../../../src/base/time/clock.js';
@@ -169,6 +169,19 @@ it('an idle agent does not put a task ahead of an earlier one with its order key
   await join('slow');
   await advance(1000);
   expect(ran).toEqual([1, 2]);
+});
+
+it('a slow manager gives the agents only one head start for a long queue of copies', async () => {
+  const { clock, client, advance, until, manager, bus } = await open();
+  const [windows, storeMs] = [12, 400];
+  await until((await manager()).stop());
+  await bus.declare(capabilityTopology('muster', 'work'));
+  const ids = Array.from({ length: windows * INGEST_PREFETCH }, (_, n) => `t${n}`);
+  const message = { exchange: 'muster.task', routingKey: 'task.work.p2', body: work() };
+  await until(Promise.all(ids.map((messageId) => bus.publish({ ...message, messageId }))));
+  await manager(() => sleep(clock, storeMs));
+  await advance(windows * storeMs + HEAD_START_MS * 0.75);
+  expect(await client.instance.ports.tasks.missing(ids)).toHaveLength(0);
 });
 
 it('a manager taps the queues that an earlier version declared', async () => {

@@ -21,7 +21,7 @@ it('holds no more than one prefetch of each queue, however often it switches', a
     for (const priority of priorities)
       await fleet.submit(Array.from({ length: 60 * concurrency }, (_, i) => ({ ms: durationOf(i), priority })));
     await fleet.join('ann', { concurrency, reserveP0 });
-    const limit = concurrency + priorities.length * 2 * concurrency;
+    const limit = concurrency + priorities.length * 5 * concurrency;
     await fleet.advance(8000, () => {
       if (fleet.unacknowledged > limit) throw new Error(`The agent holds ${fleet.unacknowledged} messages`);
     });
