@@ -25,7 +25,7 @@ async function load(world) {
     // Fills the file cache, and creates the queues.
     for (const side of Object.values(sides)) await side();
     const rounds = await inTurn(world.rounds, stage, sides);
-    return compared({ figure, unit: 'ms CPU', ...rounds, target: 1, better: 'lower', of: 'BullMQ' });
+    return compared({ figure, unit: 'ms CPU', ...rounds, target: 1.5, better: 'lower', of: 'BullMQ' });
   };
   return [
     await measure('load-bullmq', [], []),

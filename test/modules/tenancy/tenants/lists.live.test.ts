@@ -211,7 +211,8 @@ it('lists only the work of the tenant in Redis, also work that an earlier versio
       expect(indexes).not.toEqual([]);
       for (const key of indexes) await redis.del(key);
       for (const key of await redis.keys(`*${prefix}*:run:*`)) await redis.hdel(key, 'sm');
-      for (const key of await redis.keys(`*${prefix}*:epoch`)) await redis.hdel(key, EPOCH.has_tenant_indexes.stored, EPOCH.has_dead_index.stored);
+      for (const key of await redis.keys(`*${prefix}*:epoch`))
+        await redis.hdel(key, EPOCH.has_tenant_indexes.stored, EPOCH.has_dead_index.stored);
     },
     () => client.instance.ports.tasks.completeIndexes(new AbortController().signal),
     async () => {

@@ -23,7 +23,7 @@ export const unfinished: readonly Case[] = [
     'unknown_id',
     'nothing is stored',
     snapshot(undefined),
-    "No task 'r1' is stored: it was never accepted, a cap keeps it in RabbitMQ, or its retention period has expired.",
+    "No task 'r1' is stored: it was never accepted, it was published seconds ago, a cap keeps it in RabbitMQ, or its retention period has expired.",
   ],
   [
     'submission_unfinished',

@@ -89,7 +89,7 @@ function explainMissing({ id, open, whereabouts, refusal }: WhySnapshot): Explai
   }
   return {
     reason: 'unknown_id',
-    sentence: `No task '${id}' is stored: ${refusal ?? 'it was never accepted, a cap keeps it in RabbitMQ, or its retention period has expired'}`,
+    sentence: `No task '${id}' is stored: ${refusal ?? 'it was never accepted, it was published seconds ago, a cap keeps it in RabbitMQ, or its retention period has expired'}`,
     facts: {},
   };
 }
