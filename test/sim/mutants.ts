@@ -414,13 +414,13 @@ function begunAnyway(): Tampering {
 
 /** The schedule does not advance, and the same occurrence gets a different task id. */
 function owedTwice(): Tampering {
-  const accept = 'local outcome = accept(';
+  const accept = 'local outcome = accept(decode_submission(id';
   const advance = "advance(skipped)\n  return { 'fired', outcome }";
   return inLua(
     'schedule-fire',
     [
       accept,
-      `local is_again = redis.call('HGET', key, SCHEDULE.last_at) == moment if is_again then ARGV[15] = id .. '-again' end ${accept}`,
+      `local is_again = redis.call('HGET', key, SCHEDULE.last_at) == moment ${accept} .. (is_again and '-again' or '')`,
     ],
     [
       advance,
