@@ -4,6 +4,7 @@ import { type Protocol, type Splitter, type Way, WireProxy } from './wire-proxy.
 /** The class and method ids that tests match (specification, section 1.8). */
 const METHODS = new Map([
   ['50.10', 'queue.declare'],
+  ['50.20', 'queue.bind'],
   ['50.21', 'queue.bind-ok'],
   ['60.20', 'basic.consume'],
   ['60.30', 'basic.cancel'],

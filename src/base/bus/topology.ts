@@ -339,7 +339,8 @@ export function inboxTopology(prefix: string, agentId: string): Topology {
         },
       },
     ],
-    bindings: [exchangeName(prefix, 'agent'), inboxes.name].map((exchange) => ({
+    // In the other order, a task could reach both the inbox and, through the address, the managers.
+    bindings: [inboxes.name, exchangeName(prefix, 'agent')].map((exchange) => ({
       exchange,
       queue,
       routingKey: agentId,

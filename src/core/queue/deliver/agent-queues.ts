@@ -153,7 +153,7 @@ export async function openAgentQueues(
   await declareReturns(where, agentId, capabilities, 'once');
 }
 
-/** Adds taps to the queues of a capability, or to `only` these. An earlier version declares queues without them. */
+/** Adds taps to the queues of a capability, or to `only` these. Queues of format 1 to 3 may lack them. */
 export async function tapQueues(
   { bus, prefix }: Pick<QueuePorts, 'bus' | 'prefix'>,
   capability: string,
@@ -163,7 +163,7 @@ export async function tapQueues(
   await bus.declare({ exchanges: [], queues: [], bindings: [], taps }, 'once');
 }
 
-/** Declares the address of an agent whose inbox exists. An earlier version declares an inbox with only one binding. */
+/** Declares the address of an agent whose inbox exists. An inbox of format 1 to 3 may have only one binding. */
 function openAddress({ bus, prefix }: QueuePorts, agentId: string): Promise<void> {
   return bus.declare({ ...agentAddress(prefix, agentId), bindings: inboxTopology(prefix, agentId).bindings }, 'once');
 }
@@ -238,12 +238,15 @@ async function openWhereMissing(
 ): Promise<void> {
   const { bus, prefix } = deps;
   await needQueues(deps, [...capabilities, inboxName(agentId)]);
+  const inbox = inboxQueue(prefix, agentId);
   const queues = [
-    inboxQueue(prefix, agentId),
+    inbox,
     ...capabilities.flatMap((name) => neededAtJoin(deps, name).queues.map((queue) => queue.name)),
   ];
   for (const queue of queues) {
     if ((await bus.inspect(queue)) !== undefined) continue;
+    // The agent starts as soon as it sees its inbox. Until that is bound, only the address accepts its tasks.
+    if (queue === inbox) await bus.declare(agentAddress(prefix, agentId), 'once');
     await openAgentQueues(deps, agentId, capabilities);
     if (deps.onDemand !== true) await deps.agents.announceQueues(capabilities);
     return;
