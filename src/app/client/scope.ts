@@ -1,6 +1,7 @@
 // What the calls of one client share: its process, and on whose behalf it acts.
 import type { Calls } from '../../base/calls.js';
-import { Closed } from '../../base/errors/errors.js';
+import { BrokerRefused, Closed } from '../../base/errors/errors.js';
+import { propertyOf } from '../../base/errors/record.js';
 import type { Participant } from '../../base/participant.js';
 import type { Await } from '../../base/waiting.js';
 import { CallerContext } from '../../core/context/caller-context.js';
@@ -9,6 +10,8 @@ import type { LockHolder } from '../../core/policies/locks/keeper.js';
 import { orSurvivor } from '../../core/queue/task/merged.js';
 import type { Origin } from '../../core/queue/task/origin.js';
 import type { RunHandle } from '../../core/tasks/client.js';
+import { isNotFound } from '../../core/tasks/pending.js';
+import { waitForIngest } from '../../modules/backlog/unstored.js';
 import type { Instance } from '../instance.js';
 
 export const runIdOf = (run: Pick<RunHandle, 'id'> | string): string =>
@@ -68,10 +71,18 @@ export class Scope {
     return change.then((result) => dispatcher.sent().then(() => result));
   }
 
-  /** Also finds a task that is in the outbox, or into which the id was merged. */
+  /** Also finds a task that is in the outbox, that was just published, or into which the id was merged. */
   withTask<T>(id: string, act: (id: string) => Promise<T>): Promise<T> {
     const { ports, pendingTasks } = this.instance;
-    return pendingTasks.orRelayed(id, () => orSurvivor(ports.tasks, id, act));
+    const change = () => orSurvivor(ports.tasks, id, act);
+    return pendingTasks.orRelayed(id, change).catch(async (error) => {
+      if (!isNotFound(error)) throw error;
+      // Since RabbitMQ 4.2.6, only an operator's login may inspect the managers' queues.
+      await waitForIngest(this.instance, undefined).catch((cause) => {
+        throw propertyOf(cause, 'code') === BrokerRefused.code ? error : cause;
+      });
+      return change();
+    });
   }
 
   awaitRelay(named: readonly (Pick<RunHandle, 'id'> | string | undefined)[]): Promise<void> {

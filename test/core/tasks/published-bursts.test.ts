@@ -80,6 +80,20 @@ it('a repair reaches a whole burst without waiting for the head start', async ()
   expect(world.clock.monotonic() - began).toBeLessThan(HEAD_START_MS / 2);
 });
 
+it('a change by id reaches a task of a burst that is not stored yet', async () => {
+  await withoutAgent();
+  await publishBurst();
+  const last = `t${BURST - 1}`;
+  expect(await ports().tasks.missing([last])).toEqual([last]);
+  expect(await world.until(world.client.cancel(last))).toMatchObject({ cancelled: true });
+  await expect(world.until(world.client.cancel('typo'))).rejects.toMatchObject({ code: 'TASK_NOT_FOUND' });
+
+  const ran: number[] = [];
+  await start(ran);
+  await world.advance(HEAD_START_MS);
+  expect(ran.toSorted((a, b) => a - b)).toEqual(Array.from({ length: BURST - 1 }, (_, n) => n));
+});
+
 it('tasks with an order key get no head start', async () => {
   await withoutAgent();
   await world.until(publish({ order_key: 'k' }));

@@ -1,7 +1,7 @@
 // Contract tests for a published task that its agent stores and starts in one call.
 
 import type { NewTask } from '../../../src/core/queue/submit/store.js';
-import { aContext, aTask, COMPLETE, type Stage } from '../../support/task-stage.js';
+import { aContext, aTask, COMPLETE, RETENTION, type Stage } from '../../support/task-stage.js';
 
 export function testPublished(stage: () => Stage): void {
   const take = (id: string, over: Partial<NewTask> = {}, claimer = 'ann-1') =>
@@ -30,6 +30,16 @@ export function testPublished(stage: () => Stage): void {
       await take('later', { notBefore: stage().world.now() + 1000 });
       await take('asks', { requiresApproval: true });
       expect(await stage().statuses('later', 'asks')).toEqual(['scheduled', 'blocked']);
+    });
+
+    it('does not store a task again from its message, after a repair has cancelled it and its record is gone', async () => {
+      const { store, world } = stage();
+      await stage().submit('p');
+      await store.cancel('p', { state: 'cancelled', reason: 'cancelled_by_request', backlogStates: ['ready'] });
+      world.pass(RETENTION);
+      expect(await store.expire(10)).toBe(1);
+      expect(await take('p')).toMatchObject({ outcome: 'duplicate' });
+      expect(await stage().status('p')).toBe('unknown');
     });
 
     it('reports the fingerprints of published tasks only', async () => {

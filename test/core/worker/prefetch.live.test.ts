@@ -113,6 +113,23 @@ it('does not claim a task with a limit before it has a slot, so a pause in betwe
   expect(await w.client.outcome(id)).toMatchObject({ status: 'completed', attempt: 1 });
 });
 
+it('does not claim a task with one attempt before it has a slot, so a crash in between does not fail it', async () => {
+  const { work, finish } = gated();
+  stopClock();
+  await w.join('ann', work(), { concurrency: 1, fetchMode: 'push' }, { MUSTER_ASSIGN: 'off' });
+  for (const task of await submitShort(10)) await w.client.result(task);
+  await w.client.submit('work', { long: true });
+  const once = await w.client.submit('work', {}, { retry: { max_attempts: 1 } });
+  const later = await w.client.submit('work', {});
+  await eventually(
+    () => w.client.task(later.id),
+    (task) => task?.status === 'running',
+  );
+  expect((await w.client.task(once.id))?.status).not.toBe('running');
+  finish();
+  expect(await w.client.outcome(once)).toMatchObject({ status: 'completed', attempt: 1 });
+});
+
 it('returns tasks that wait behind a long one, and another agent runs them', async () => {
   const { work, finish } = gated();
   await w.join('ann', work(), { concurrency: 1 });

@@ -239,10 +239,7 @@ async function openWhereMissing(
   const { bus, prefix } = deps;
   await needQueues(deps, [...capabilities, inboxName(agentId)]);
   const inbox = inboxQueue(prefix, agentId);
-  const queues = [
-    inbox,
-    ...capabilities.flatMap((name) => neededAtJoin(deps, name).queues.map((queue) => queue.name)),
-  ];
+  const queues = [inbox, ...capabilities.flatMap((name) => neededAtJoin(deps, name).queues.map((queue) => queue.name))];
   for (const queue of queues) {
     if ((await bus.inspect(queue)) !== undefined) continue;
     // The agent starts as soon as it sees its inbox. Until that is bound, only the address accepts its tasks.

@@ -3,35 +3,35 @@
 
 import { capability } from '../../../../src/index.js';
 import { AmqpProxy } from '../../../support/amqp-proxy.js';
-import { world } from '../../../support/world.js';
+import { DeployedWorld } from '../../../support/deployed-world.js';
 
 it('runs a task that is published to a new agent while the manager is still binding its inbox', async () => {
-  const w = await world();
-  const proxy = await AmqpProxy.start(w.amqpUrl);
+  const world = await DeployedWorld.open();
+  const { admin, logins } = world;
+  const proxy = await AmqpProxy.start(logins.as('manager').AMQP_URL!);
   try {
-    await w.manager({ AMQP_URL: proxy.url });
-    const inbox = `${w.prefix}.inbox.ann`;
+    await admin.stopManagers();
+    await admin.manager({ ...logins.as('manager'), AMQP_URL: proxy.url });
     // The proxy judges a unit before it forwards it, so this holds the first binding and everything after it.
-    const isHeld = Promise.withResolvers<void>();
+    const held = Promise.withResolvers<void>();
     proxy.judge(({ method, bytes }) => {
-      if (method !== 'queue.bind' || !bytes.includes(inbox)) return 'pass';
+      if (method !== 'queue.bind' || !bytes.includes(`${admin.prefix}.inbox.ann`)) return 'pass';
       proxy.judge(undefined);
       proxy.hold('to-server');
-      isHeld.resolve();
+      held.resolve();
       return 'pass';
     });
-    const print = capability('print').handle(() => 'printed');
-    await Promise.all([w.join('ann', print, {}, { MUSTER_TOPOLOGY: 'check' }), isHeld.promise]);
+    const app = await world.connect();
+    await Promise.all([world.join('ann', [capability('print').handle(() => 'printed')]), held.promise]);
 
-    const body = Buffer.from(JSON.stringify({ capability: 'print' }));
-    await w.client.instance.ports.bus.publish({ exchange: `${w.prefix}.agent`, routingKey: 'ann', messageId: 'a', body });
-    const submitted = await w.client.submit('print', {}, { assignedTo: 'ann' });
+    const body = Buffer.from(JSON.stringify({ id: 'a', capability: 'print' }));
+    await app.instance.ports.bus.publish({ exchange: `${admin.prefix}.agent`, routingKey: 'ann', body });
+    const submitted = await app.submit('print', {}, { assignedTo: 'ann' });
     proxy.heal();
-    await Promise.all(['a', submitted.id].map((task) => w.until('task.completed', { task })));
-    expect(await w.client.task('a')).toMatchObject({ assigned_to: 'ann', attempt: 1, result: 'printed' });
+    await Promise.all(['a', submitted.id].map((task) => admin.until('task.completed', { task })));
+    expect(await app.task('a')).toMatchObject({ assigned_to: 'ann', attempt: 1, result: 'printed' });
   } finally {
     proxy.heal();
-    await w.close();
-    await proxy.stop();
+    await world.close().finally(() => proxy.stop());
   }
 });

@@ -73,6 +73,24 @@ it('erases in the background over HTTP, for an admin', async () => {
   }
 });
 
+it('is incomplete while a frozen manager holds a published task, and reaches that task afterwards', async () => {
+  w = await world();
+  const manager = await w.spawnManager();
+  await (await w.join('ann', later)).stop();
+  manager.signal('SIGSTOP');
+  const body = Buffer.from(JSON.stringify({ id: 'p', capability: 'later', tenant: A, parameters: inputOf(A) }));
+  await w.client.instance.ports.bus.publish({ exchange: `${w.prefix}.task`, routingKey: 'task.later.p2', body });
+  const frozen = await erase(A).finally(() => manager.signal('SIGCONT'));
+  expect(frozen.status).toBe('incomplete');
+  expect(frozen.problems).toContainEqual({
+    what: expect.stringContaining('has not stored'),
+    next: expect.stringContaining('muster status'),
+  });
+
+  expect(await erase(A)).toMatchObject({ status: 'completed', counts: { tasks: 1 } });
+  expect(await placesWith(w, markerOf(A))).toEqual([[]]);
+}, 90_000);
+
 it('lets compensation run, reaches triggers and charts, and starts nothing for the tenant afterwards', async () => {
   w = await world();
   const { client } = w;

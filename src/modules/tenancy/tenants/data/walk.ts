@@ -36,8 +36,13 @@ export async function walkTenant(instance: TenantHost, tenant: string, visitor: 
   const visit: Visit = { ...visitor, instance, tenant, data, owns: new Ownership(tenant, ports.tasks, data[0]) };
   const { found, purpose } = visit;
   await checkStores(visit);
-  // A published task has no tenant until it is stored.
-  await waitForIngest(instance, undefined);
+  // A published task has no tenant until it is stored. Without a manager, visitQueues() reports it.
+  const hasManager = (await ports.agents.managers()).length > 0;
+  if ((await waitForIngest(instance, undefined)).unstored > 0 && hasManager)
+    visit.problem({
+      what: 'A manager has not stored all published tasks, and some may belong to the tenant',
+      next: "Check the managers with 'muster status', and repeat this",
+    });
 
   await visitKeys(visit);
   await visitSchedules(visit);
