@@ -54,9 +54,9 @@ export class Lifetime {
       const error = TimedOut(`Task '${id}'`, limitMs);
       const end = { kind: 'timed_out', error: errorRecord(error) } as const;
       const { hasStoredLocks } = this.lockHolder;
-      const graceMs = hasStoredLocks ? GRACE_MS : graceMsOf(grant, message);
+      const graceMs = hasStoredLocks || this.#steps?.size ? GRACE_MS : graceMsOf(grant, message);
       if (graceMs === undefined || this.isAborted) return this.stop(error, end);
-      // The end of the attempt lets the next task start, so it waits for the handler.
+      // The end of the attempt lets the next task start, and a retry repeat a running step. So it waits for the handler.
       this.#timeout = end;
       this.timeLimit.stop();
       if (!hasStoredLocks) this.#cancelLinger = clock.after(graceMs, () => this.stop(error, end));
