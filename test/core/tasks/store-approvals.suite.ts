@@ -115,6 +115,19 @@ export function testApprovals(stage: () => Stage): void {
       await stage().complete('s');
     });
 
+    it('accepts no answer to an expired request, whether or not a list has dropped it', async () => {
+      const { store, world } = stage();
+      await stage().submit('s');
+      const { token } = await stage().claim('s');
+      await store.observe({ id: 's', token, approvals: [{ key: 'ship', until: world.now() + 1000 }] });
+      await stage().settle('s', { do: 'suspend', for: ['#approval:ship'], afterMs: 1000 });
+      world.pass(1000);
+      expect(await store.approve('s')).toMatchObject({ outcome: 'not_waiting' });
+      expect(await listed()).toEqual([]);
+      for (const how of [{}, { key: 'ship' }, { key: 'ship', refuse: true }])
+        expect(await store.approve('s', how)).toMatchObject({ outcome: 'not_waiting' });
+    });
+
     it('requests approval again for a redriven task', async () => {
       const { store, world } = stage();
       await stage().submit('s', { requiresApproval: true, deadlineAt: world.now() + 1000 });

@@ -2,10 +2,9 @@
 
 -- @include core/queue/task/common
 
-local function requests_of(id, approval)
-  local requested = (tonumber(approval) or 0) > 0 and redis.call('HGET', KEY.once(id), '#requested')
-  return requested and cjson.decode(requested) or {}
-end
+local function stored_requests(id) return cjson.decode(redis.call('HGET', KEY.once(id), '#requested') or '[]') end
+
+local function is_asking(approval) return (tonumber(approval) or 0) > 0 end
 
 local function is_answerable(id, request)
   local effects, key, expires_at = KEY.once(id), unpack(request)
@@ -28,8 +27,10 @@ local function open_approvals(id, state, approval)
       if key then is_open_key[key] = true end
     end
   end
-  for _, request in ipairs(requests_of(id, approval)) do
-    is_open_key[request[1]] = is_answerable(id, request)
+  -- A task stops asking when its requests expire, but stays suspended for them until a manager resumes it.
+  for _, request in ipairs((is_asking(approval) or next(is_open_key)) and stored_requests(id) or {}) do
+    local key = request[1]
+    is_open_key[key] = (is_asking(approval) or is_open_key[key]) and is_answerable(id, request)
   end
   local keys = {}
   for key, is_open_now in pairs(is_open_key) do
