@@ -104,6 +104,12 @@ export const unfinished: readonly Case[] = [
     "Suspended: its timer was due 1 min ago, but no manager is running to resume it: start one with 'muster manager'.",
   ],
   [
+    'no_manager',
+    'its deadline has passed, and nobody ends it',
+    snapshot({ deadline_at: ago(60_000) }, { agents: [free], managers: 0 }),
+    "Its deadline passed 1 min ago, but no manager is running to end it: start one with 'muster manager'.",
+  ],
+  [
     'suspended',
     'its handler sleeps',
     snapshot({ status: 'suspended', waiting_for: [], due_at: ago(-8000) }),

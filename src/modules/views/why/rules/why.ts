@@ -107,6 +107,13 @@ function explain(snapshot: StoredTaskSnapshot): Explained {
       facts: { top: mark.top },
     };
   }
+  const lateMs = snapshot.nowMs - Date.parse(task.deadline_at ?? '');
+  if (lateMs > 0 && managers === 0 && !isFinal(task.status))
+    return {
+      reason: 'no_manager',
+      sentence: `Its deadline passed ${formatDuration(lateMs)} ago, but no manager is running to end it${commandText(snapshot, START_MANAGER)}`,
+      facts: { managers },
+    };
   switch (snapshot.task.status) {
     case 'blocked':
       return explainBlocked(snapshot);
