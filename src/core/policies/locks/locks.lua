@@ -6,7 +6,7 @@
 --
 -- Until that task starts, its grant is only an invitation. A waiter that precedes it takes the lock immediately, and a
 -- waiter for other agents once the invitation has lapsed. The ticket then returns to its position. It is passed over,
--- with all tasks on its route, until an agent claims the task.
+-- with all tasks that the same agents would take after it, until an agent claims the task.
 --
 -- A task with several locks holds none while it waits, and others pass it. So that it does not starve, it reserves its locks
 -- when all that it lacks have changed hands: for a limited time, later waiters do not get them. A reservation expires
@@ -291,12 +291,25 @@ end
 
 local function has_lapsed(t) return t.invited_at + INVITATION_MS * 4 ^ math.min(t.refusals, MAX_REFUSALS) <= now end
 
+-- Adds the routes whose tasks the same agents take after one on `route` to the set `absent`: that route, and those of
+-- its less urgent classes. -> the set
+local function pass_over(absent, route)
+  for class = tonumber(string.sub(route, 1, 1)), 3 do
+    absent[class .. string.sub(route, 2)] = true
+  end
+  return absent
+end
+
+-- -> the set of routes that cannot take a lock from its invited task | nil unless that invitation has lapsed
+local function lapsed_routes(holder) return holder and has_lapsed(holder) and pass_over({}, holder.route) end
+
 -- Whether a request can have its lock, if need be from an invited task.
 local function is_available(t)
   if is_compatible(t.lock, t.mode) then return true end
   local holder = invited_holder(t.lock)
   if not holder then return false end
-  return t.route and tonumber(t.position) < tonumber(holder.position) or t.route ~= holder.route and has_lapsed(holder)
+  local lapsed = lapsed_routes(holder)
+  return t.route and tonumber(t.position) < tonumber(holder.position) or lapsed and not lapsed[t.route]
 end
 
 -- Returns all tickets of a lock's invited task to their wait queues. A manager grants the other locks.
@@ -371,14 +384,14 @@ local function is_one_of_several(t) return t.together and string.find(t.together
 -- Whether a waiter ahead of a task's ticket has precedence, as admit_waiting would find. Of two tasks that could have all
 -- their locks, the older one has it, since each may be ahead in one queue.
 local function must_yield(ticket, t)
-  local rank, holder = redis.call('ZRANK', KEY.lockLine(t.lock), ticket) or 0, invited_holder(t.lock)
-  local absent, awaited = holder and has_lapsed(holder) and { [holder.route] = true } or {}, {}
+  local rank = redis.call('ZRANK', KEY.lockLine(t.lock), ticket) or 0
+  local absent, awaited = lapsed_routes(invited_holder(t.lock)) or {}, {}
   for _, name in
     ipairs(rank > 0 and redis.call('ZRANGE', KEY.lockLine(t.lock), 0, math.min(rank, MAX_PASSED) - 1) or {})
   do
     local other = read_ticket(name)
     if other.route and (other.invited_at or absent[other.route]) then
-      absent[other.route] = true
+      pass_over(absent, other.route)
     elseif not is_one_of_several(other) then
       return true
     else
@@ -419,7 +432,7 @@ end
 --    then true if the lock is reserved, which gives precedence over a request that is not nested
 local function admit_waiting(lock, route)
   local passed, granted, left, absent = 0, 0, MAX_GRANTS, {}
-  -- The route of the holder, if its invitation has lapsed. nil: not read yet.
+  -- The result of lapsed_routes, or false. nil: not read yet.
   local lapsed
   local is_reserved, awaited = false, {}
   while left > 0 and passed < MAX_PASSED do
@@ -428,13 +441,11 @@ local function admit_waiting(lock, route)
     if not ticket then return false, true, is_reserved end
     if is_recovering() then return false end
     local t = read_ticket(ticket)
-    if lapsed == nil then
-      local holder = invited_holder(lock)
-      lapsed = holder and has_lapsed(holder) and holder.route or false
-    end
-    if t.route and (t.invited_at or absent[t.route] or t.route == lapsed) then
+    if lapsed == nil then lapsed = lapsed_routes(invited_holder(lock)) or false end
+    if t.route and (t.invited_at or absent[t.route] or lapsed and lapsed[t.route]) then
       if t.route == route or not (lapsed or is_compatible(lock, 'shared')) then return false end
-      absent[t.route], passed, left = true, passed + 1, left + 1
+      pass_over(absent, t.route)
+      passed, left = passed + 1, left + 1
     elseif is_reserved and (t.within or '') == '' then
       passed, left = passed + 1, left + 1
     elseif t.together then
