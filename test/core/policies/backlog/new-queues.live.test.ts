@@ -1,6 +1,8 @@
 // A task that is published while its queue is being created is queued once, and a repair reaches it.
 // As an administrator: the tests stop the manager, and agents declare their own queues.
 import { setTimeout } from 'node:timers/promises';
+import type { MessageProperties } from 'amqplib';
+import { COPY_HEADER } from '../../../../src/base/bus/names.js';
 import { classTopologies } from '../../../../src/base/bus/topology.js';
 import { capability } from '../../../../src/index.js';
 import { openManagement } from '../../../../src/modules/tenancy/server-users/management.js';
@@ -19,6 +21,20 @@ beforeEach(async () => {
 afterEach(() => w.close());
 
 const queued = async (name: string) => (await w.client.instance.ports.bus.inspect(w.queueOf(name)))?.messages ?? 0;
+
+/** The properties of the messages in a queue, which keeps them. */
+async function messagesOf(name: string): Promise<MessageProperties[]> {
+  const channel = await (await w.amqp()).createChannel();
+  const { messageCount } = await channel.checkQueue(w.queueOf(name));
+  const messages: MessageProperties[] = [];
+  await channel.consume(w.queueOf(name), (message) => messages.push(message!.properties));
+  await eventually(
+    async () => messages.length,
+    (count) => count >= messageCount,
+  );
+  await channel.close();
+  return messages;
+}
 
 /** Publishes tasks for each name until its queue has one, and returns how many. `create` runs meanwhile. */
 async function publishWhile(create: (name: string) => Promise<unknown>): Promise<number[]> {
@@ -45,7 +61,13 @@ async function publishWhile(create: (name: string) => Promise<unknown>): Promise
 async function expectAllReached(published: number[]): Promise<void> {
   const preview = await w.client.backlog.cancel({ since: new Date(0) }, { dryRun: true });
   expect([preview.changed, preview.unstored]).toEqual([published.reduce((sum, sent) => sum + sent), undefined]);
-  expect(await Promise.all(NAMES.map(queued))).toEqual(published);
+  for (const [i, name] of NAMES.entries()) {
+    const messages = await messagesOf(name);
+    expect(new Set(messages.map(({ messageId }) => messageId)).size).toBe(published[i]);
+    // A manager whose confirms are late forwards its messages again, and marks them. Routing must add no duplicate.
+    const unmarked = messages.filter(({ headers }) => headers?.[COPY_HEADER] === undefined);
+    expect(new Set(unmarked.map(({ messageId }) => messageId)).size).toBe(unmarked.length);
+  }
 }
 
 it('while managers create the queue', async () => {
