@@ -128,9 +128,16 @@ describeWithPostgres('adding PostgreSQL', () => {
   });
 
   it('resumes a workflow that was submitted with PostgreSQL and begun by an agent without it', async () => {
-    const old = await w.join('ann', offers);
+    // Creates the queues, since no manager runs.
+    await (await w.join('ann', offers)).stop();
     const client = await w.connect('client', withPostgres);
-    const id = await suspended(client, 'order', 'mixed');
+    // The agent joins afterwards: a history that has already begun in Redis gets no submission in PostgreSQL.
+    const { id } = await client.submit(offers[0]!, { name: 'mixed' });
+    const old = await w.join('ann', offers);
+    await eventually(
+      () => client.task(id),
+      (task) => task?.status === 'suspended',
+    );
     expect(await client.instance.ports.workflows.submissions!.find(id)).toBeDefined();
     await old.stop();
     await startManager(withPostgres);
