@@ -209,7 +209,8 @@ it('lists only the work of the tenant in Redis, also work that an earlier versio
     async () => {
       const indexes = await redis.keys(`*${prefix}*:label:#*`);
       expect(indexes).not.toEqual([]);
-      for (const key of indexes) await redis.del(key);
+      // The entries of dead letters are written together with their indexes, some of which are named like labels.
+      for (const key of [...indexes, ...(await redis.keys(`*${prefix}*:letter:*`))]) await redis.del(key);
       for (const key of await redis.keys(`*${prefix}*:run:*`)) await redis.hdel(key, 'sm');
       for (const key of await redis.keys(`*${prefix}*:epoch`))
         await redis.hdel(key, EPOCH.has_tenant_indexes.stored, EPOCH.has_dead_index.stored);
