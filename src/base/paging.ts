@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { InvalidInput } from './errors/errors.js';
+import { tryParse } from './json/text.js';
 import type { NameRange } from './name-range.js';
 import { limitKey, runId } from './names.js';
 import { validate } from './validation/validate.js';
@@ -42,11 +43,7 @@ export function fromCursor<T>(list: string, schema: z.ZodType<T>, cursor: string
 }
 
 function parsed(cursor: string): unknown {
-  try {
-    return JSON.parse(Buffer.from(cursor, 'base64url').toString());
-  } catch {
-    return undefined;
-  }
+  return tryParse(Buffer.from(cursor, 'base64url').toString());
 }
 
 /** The sort key of an item in a chronological list. */

@@ -161,8 +161,8 @@ describeUnless(missing('celery') ?? missing('aio-pika'))('existing applications'
       { everyMs: 5 },
     );
     manager.child.kill('SIGKILL');
-    await services.killRedis();
-    await services.restartRedis();
+    await services.redis!.kill();
+    await services.redis!.restart();
     // This Redis has no ACL file.
     expect(await locked.apply()).toMatchObject({ code: 0 });
     expect(ran('summarize').length).toBeLessThan(COUNT);

@@ -151,17 +151,17 @@ export class Nemesis {
     let effective = true;
     switch (deed) {
       case 'kill':
-        await (isBroker ? services.killBroker() : services.killRedis());
+        await (isBroker ? services.broker!.kill() : services.redis!.kill());
         effective = stateOf(pid) === undefined;
         await delay(Math.min(ms, 2000));
-        await (isBroker ? services.restartBroker() : services.restartRedis());
+        await (isBroker ? services.broker!.restart() : services.redis!.restart());
         break;
       case 'pause':
-        (isBroker ? services.pauseBroker : services.pauseRedis)();
+        (isBroker ? services.broker : services.redis)!.pause();
         await delay(20);
         effective = stateOf(pid) === 'T';
         await delay(ms);
-        (isBroker ? services.resumeBroker : services.resumeRedis)();
+        (isBroker ? services.broker : services.redis)!.resume();
         break;
       case 'cut': {
         const proxy = isBroker ? amqp : redis;
@@ -187,8 +187,8 @@ export class Nemesis {
   /** Resumes all stopped processes. */
   heal(): void {
     for (const { process } of this.#fleet.members) if (stateOf(process.pid) === 'T') process.signal('SIGCONT');
-    this.#servers.services.resumeBroker();
-    this.#servers.services.resumeRedis();
+    this.#servers.services.broker!.resume();
+    this.#servers.services.redis!.resume();
     this.#servers.amqp.heal();
     this.#servers.redis.heal();
   }

@@ -53,8 +53,8 @@ async function ofServer(w: World, servers: Servers, which: 'broker' | 'redis'): 
   const agent = await w.spawnAgent('worker', { options: { concurrency: 4 } });
   for (let i = 0; i < 20; i++) await w.client.submit('work', { ms: 400 });
   await w.until('task.completed', ({ at }) => Date.parse(at) > Date.now() - 1000);
-  await (which === 'broker' ? services.killBroker() : services.killRedis());
-  await (which === 'broker' ? services.restartBroker() : services.restartRedis());
+  await (which === 'broker' ? services.broker!.kill() : services.redis!.kill());
+  await (which === 'broker' ? services.broker!.restart() : services.redis!.restart());
   const [back, wall] = [performance.now(), Date.now()];
   await w.until('task.completed', ({ at }) => Date.parse(at) > wall, 60_000);
   const ms = performance.now() - back;

@@ -50,13 +50,13 @@ export class Servers {
    * rewound.
    */
   async rewind(ms: number): Promise<{ from: number; at: number; bytes: number } | undefined> {
-    await this.services.killRedis();
+    await this.services.redis!.kill();
     const at = Date.now();
     const file = this.#log();
     const kept = this.#sizes.findLast((sample) => sample.at <= at - ms);
     const size = file === undefined ? 0 : statSync(file).size;
     if (file !== undefined && kept !== undefined && kept.bytes < size) truncateSync(file, kept.bytes);
-    await this.services.restartRedis();
+    await this.services.redis!.restart();
     this.#sizes.length = 0;
     return kept === undefined || kept.bytes >= size ? undefined : { from: kept.at, at, bytes: size - kept.bytes };
   }

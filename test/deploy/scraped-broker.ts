@@ -36,7 +36,7 @@ export async function startScrapedBroker(): Promise<{ services: Services; urls: 
     file('advanced.config'),
     `[{rabbitmq_prometheus, [{tcp_config, [{port, ${port}}, {ip, "127.0.0.1"}]}]}].\n`,
   );
-  await services.restartBroker();
+  await services.broker!.restart();
 
   return { services, urls: scraped().map((path) => `http://127.0.0.1:${port}${path}`) };
 }

@@ -112,7 +112,7 @@ async function install() {
       if (code !== 0) throw new Error(`The ${name} exited with ${code}:\n${printed.join('\n')}`);
     },
     async destroy(): Promise<void> {
-      await Promise.all([killRedis(), broker.killBroker(), postgres.kill()]);
+      await Promise.all([killRedis(), broker.broker!.kill(), postgres.kill()]);
       await Promise.all([manager?.stop(), broker.stop(), postgres.stop()]);
       rmSync(home, { recursive: true, force: true });
     },

@@ -52,13 +52,13 @@ async function submitAnyway(): Promise<string> {
 
 it('RabbitMQ killed and restarted under load loses nothing', async () => {
   const { load, executions } = await loaded();
-  await services.killBroker();
+  await services.broker!.kill();
   await eventually(
     () => w.client.instance.ports.bus.state,
     (state) => state !== 'ready',
   );
   expect(await submitAnyway()).toBe('BROKER_UNAVAILABLE');
-  await services.restartBroker();
+  await services.broker!.restart();
   const back = performance.now();
   await expectAllCompletedOnce(w, load, executions);
   const times = [...executions.values()].reduce((sum, n) => sum + n, 0);
@@ -75,9 +75,9 @@ it('RabbitMQ killed and restarted under load loses nothing', async () => {
 
 it('Redis killed and restarted under load loses nothing', async () => {
   const { load, executions } = await loaded();
-  await services.killRedis();
+  await services.redis!.kill();
   const during = submitAnyway();
-  await services.restartRedis();
+  await services.redis!.restart();
   const back = performance.now();
   const answered = await during;
   await expectAllCompletedOnce(w, load, executions);

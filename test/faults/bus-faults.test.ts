@@ -161,7 +161,7 @@ describe('[describe] the bus under faults', () => {
       (count) => count > 200,
       { withinMs: 60_000, everyMs: 1 },
     );
-    await services.killBroker();
+    await services.broker!.kill();
     // Messages published during the outage are sent when the broker returns.
     await turn();
     isKilled = true;
@@ -174,7 +174,7 @@ describe('[describe] the bus under faults', () => {
       (lost) => lost,
     );
     expect(held.map((delivery) => delivery.ack())).toEqual(held.map(() => 'stale'));
-    await services.restartBroker();
+    await services.broker!.restart();
     expect(accepted).toHaveLength(await all);
     expect(accepted.length).toBeGreaterThan(before);
     expect(failed).toEqual([]);

@@ -35,10 +35,10 @@ describeWithPostgres('after Redis restarts from an older copy', () => {
       await agents.setPaused('deploy', true);
       await DRIVERS.key.remove(by, 'shop');
 
-      await services.killRedis();
+      await services.redis!.kill();
       rmSync(data, { recursive: true });
       cpSync(copy, data, { recursive: true });
-      await services.restartRedis();
+      await services.redis!.restart();
       const submit = (name: string) => client.submit(name, {}, { idempotencyKey: name }).catch(() => undefined);
       const paused = await eventually(() => submit('deploy'), Boolean);
       await client.result((await eventually(() => submit('plain'), Boolean))!);

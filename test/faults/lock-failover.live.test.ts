@@ -89,8 +89,8 @@ it('detects a restart when scripts may not call INFO, without false positives', 
   const store = new LockStore(redis, redis, keys);
   for (let n = 0; n < 200; n++)
     expect(await store.acquire(question(`t${n}`, `env:${n}`))).toMatchObject({ outcome: 'held' });
-  await server.killRedis();
-  await server.restartRedis();
+  await server.redis!.kill();
+  await server.redis!.restart();
   await redis.ping();
   expect(await store.acquire(question('next', 'env:free'))).toMatchObject({
     outcome: 'waits',
@@ -109,10 +109,10 @@ it('holders treat Redis as down throughout an outage, however often they reconne
       (count) => count >= 5,
       { withinMs: 40_000 },
     );
-  await server.killRedis();
+  await server.redis!.kill();
   await seen();
   expect(states.slice(0, 5)).toEqual(['cut', 'down', 'down', 'down', 'down']);
-  await server.restartRedis();
+  await server.redis!.restart();
   await eventually(
     async () => states.at(-1),
     (state) => state === 'up',

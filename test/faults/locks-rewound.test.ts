@@ -46,11 +46,11 @@ async function remember(): Promise<() => Promise<void>> {
   cpSync(data, copy, { recursive: true });
   return async () => {
     const { refused } = await watchRefusal(w.client);
-    await services.killRedis();
+    await services.redis!.kill();
     await refused;
     rmSync(data, { recursive: true });
     cpSync(copy, data, { recursive: true });
-    await services.restartRedis();
+    await services.redis!.restart();
   };
 }
 

@@ -50,8 +50,8 @@ describe.each([
     expect(refusals).toEqual(Array(3).fill(expect.stringMatching(cause)));
     expect(refusals[0]).toMatch(/^INVALID_CONFIG .*MUSTER_DISPOSABLE_SERVERS=true/s);
     execSync(commandIn(refusals[0]!), { env: { ...process.env, REDIS_URL: services.redisUrl }, stdio: 'pipe' });
-    await services.killRedis();
-    await services.restartRedis();
+    await services.redis!.kill();
+    await services.redis!.restart();
     await (await connect({ settings })).close();
   });
 });

@@ -31,9 +31,9 @@ it('a lock and the positions of its waiters survive a Redis restart', async () =
     (seen) => seen?.waiting === 1,
   );
   const areRefused = await Promise.all([w.client, other].map(watchRefusal));
-  await services.killRedis();
+  await services.redis!.kill();
   await Promise.all(areRefused.map(({ refused }) => refused));
-  await services.restartRedis();
+  await services.redis!.restart();
   await eventually(
     () => other.locks.get('env:production').catch(() => undefined),
     (seen) => seen?.waiting === 1,

@@ -68,10 +68,10 @@ it('restoring an older copy of Redis is detected, and the lost tasks run', async
     (now) => now > before + 1,
   );
 
-  await services.killRedis();
+  await services.redis!.kill();
   rmSync(data, { recursive: true });
   cpSync(copy, data, { recursive: true });
-  await services.restartRedis();
+  await services.redis!.restart();
   const { epoch } = await w.until('store.rewound', { cause: 'rewound' }, 60_000);
   await w.until('store.reconciled', { epoch, dispatched: TASKS }, 60_000);
   // Their messages were consumed, and Redis had no record of their completion.
@@ -114,8 +114,8 @@ it('a restart without data loss loses no task, and one manager reports it', asyn
   const { executions, work } = counted();
   await (await w.join('early', work)).stop();
   const tasks = await dispatched();
-  await services.killRedis();
-  await services.restartRedis();
+  await services.redis!.kill();
+  await services.redis!.restart();
   await w.until('store.reconciled', { dispatched: TASKS }, 60_000);
   await w.join('ann', work, { concurrency: 4 });
   await Promise.all(tasks.map((task) => w.client.result(task)));

@@ -24,7 +24,7 @@ export function watchBroker(services: Services, logFile: string): { stop(): Prom
     reportedUntil = now.size;
     const cause = CRASHED_WORKER.exec(lines)?.[0] ?? '';
     process.stderr.write(`The shared RabbitMQ can start no more task queues, and is restarted. Its log:\n${cause}\n`);
-    await services.restartBroker();
+    await services.broker!.restart();
   }
 
   watchFile(logFile, { interval: 500 }, (now, before) => {

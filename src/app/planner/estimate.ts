@@ -1,5 +1,6 @@
 // Estimates the cost of a plan from the recorded costs of each capability's latest tasks.
 
+import { mapValues } from '../../base/objects.js';
 import type { Amounts } from '../../core/policies/budgets/contract.js';
 import { addAmounts } from '../../core/policies/costs/rules.js';
 import { findTasks } from '../../core/tasks/views/list.js';
@@ -33,5 +34,5 @@ async function meanCost(client: Client, capability: string): Promise<Amounts | u
   const nodes = trees.flatMap((tree) => tree?.nodes.filter(({ id }) => tasks.some((task) => task.id === id)) ?? []);
   if (nodes.length === 0) return undefined;
   const sum = nodes.reduce<Amounts>((total, { subtree }) => addAmounts(total, subtree.cost), {});
-  return Object.fromEntries(Object.entries(sum).map(([unit, amount]) => [unit, amount / nodes.length]));
+  return mapValues(sum, (amount) => amount / nodes.length);
 }

@@ -1,6 +1,7 @@
 // Describes plans and their outcome for people.
 
 import { digestOf } from '../../base/json/digest.js';
+import { unicodeEscape } from '../../base/json/text.js';
 import type { Amounts } from '../../core/policies/budgets/contract.js';
 import { shownQuestion } from '../../core/workflows/engine/waits.js';
 import type { Estimate, Proposal, StepReport } from './contract.js';
@@ -10,8 +11,7 @@ const oneLine = (text: string): string => text.replace(/[\s\p{Cc}]+/gu, ' ');
 
 /** Characters that are invisible, look like a space, or reorder the text. */
 const UNSEEN = /(?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}]/gu;
-const escaped = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
-const visible = (text: string): string => text.replace(UNSEEN, (found) => found.split('').map(escaped).join(''));
+const visible = (text: string): string => text.replace(UNSEEN, (found) => found.split('').map(unicodeEscape).join(''));
 
 export const amountsText = (cost: Amounts): string =>
   Object.keys(cost)

@@ -3,9 +3,11 @@
 //
 // No event is counted twice: a client stops when it gets metrics of its own, and neither step is repeated after an
 // unknown outcome. A crash can therefore lose counts.
+
 import type { Redis } from 'ioredis';
 import { reportFailure } from '../../base/async/service.js';
 import { within } from '../../base/async/within.js';
+import { addCount } from '../../base/counts.js';
 import { type Command, writeAll } from '../../base/redis/commands.js';
 import type { Cancel, Clock } from '../../base/time/clock.js';
 import type { Emitter } from '../../core/emitter.js';
@@ -95,7 +97,7 @@ export function countUnscraped(store: UnscrapedStore, emitter: Emitter, clock: C
     function unscraped(record) {
       const values = fieldsOf.get(record.event)!.map((field) => labelOf(record, field));
       const entry = JSON.stringify([record.event, ...values]);
-      counts.set(entry, (counts.get(entry) ?? 0) + 1);
+      addCount(counts, entry);
       timer ??= clock.after(FLUSH_MS, flush);
     },
     (event) => fieldsOf.has(event),

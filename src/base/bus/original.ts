@@ -1,8 +1,10 @@
 // The headers and properties of a message as its publisher set them. Muster's own messages need only scalar headers
 // (codec.ts), but those of other applications have tables, lists and byte strings.
+
 import { isUtf8 } from 'node:buffer';
 import type { MessageProperties } from 'amqplib';
 import type { Json } from '../json/value.js';
+import { mapValues } from '../objects.js';
 import type { IncomingMessage, Original } from './port.js';
 
 /** By their names in the AMQP specification. */
@@ -34,7 +36,7 @@ export function originalOf(given: Partial<MessageProperties> | IncomingMessage):
 }
 
 const tableOf = (table: object, level: number): Record<string, Json> =>
-  Object.fromEntries(Object.entries(table).map(([name, value]) => [name, jsonOf(value, level + 1)]));
+  mapValues(table, (value) => jsonOf(value, level + 1));
 
 function jsonOf(value: unknown, level: number): Json {
   if (typeof value === 'string' || typeof value === 'boolean') return value;

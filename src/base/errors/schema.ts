@@ -13,3 +13,10 @@ export const errorRecord = z.looseObject({
   stack: z.string().optional(),
   ...innerErrors,
 });
+
+/** The bounded fields of an error that an HTTP agent reports. */
+export const reportedError = z.strictObject({
+  code: z.string().min(1).max(64),
+  message: z.string().max(2000),
+  stack: z.string().max(4000).optional(),
+});

@@ -3,11 +3,11 @@
 // Invariant: the result accepts everything that the original accepts. A faulty keyword is dropped and reported, and the
 // rest of the schema still applies.
 
+import { isRecord } from '../is-record.js';
 import { digestOf } from './digest.js';
 import { inCurrentDialect } from './schema-dialect.js';
 import {
   holdsSchemas,
-  isObject,
   isSchema,
   isWellFormed,
   mapChildren,
@@ -24,7 +24,7 @@ export interface Enforceable {
 }
 
 export function enforceable(given: unknown): Enforceable {
-  if (!isObject(given)) return { schema: given === false ? { not: {} } : {}, unenforced: isSchema(given) ? [] : ['#'] };
+  if (!isRecord(given)) return { schema: given === false ? { not: {} } : {}, unenforced: isSchema(given) ? [] : ['#'] };
   const reducer = new Reducer(given);
   const { unenforced } = reducer;
   const resolved = (schema: Schema): Schema => withLocalReferences(schema, (at) => unenforced.push(at));
@@ -68,7 +68,7 @@ class Reducer {
 
   #wellFormed(given: unknown, at: string): unknown {
     if (typeof given === 'boolean') return given;
-    if (!isObject(given)) {
+    if (!isRecord(given)) {
       this.unenforced.push(at);
       return {};
     }
@@ -92,7 +92,7 @@ class Reducer {
 /** The value of a keyword, or undefined if one of its patterns cannot be repaired. */
 function withUnicodePatterns(keyword: string, value: unknown): unknown {
   if (keyword === 'pattern' && typeof value === 'string') return unicodePattern(value);
-  if (keyword !== 'patternProperties' || !isObject(value)) return value;
+  if (keyword !== 'patternProperties' || !isRecord(value)) return value;
   const entries = Object.entries(value).map(([pattern, schema]) => [unicodePattern(pattern), schema]);
   return entries.some(([pattern]) => pattern === undefined) ? undefined : Object.fromEntries(entries);
 }

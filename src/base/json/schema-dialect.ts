@@ -1,6 +1,8 @@
 // Translates the keywords of drafts 4 to 2019-09 and of OpenAPI 3.0 to JSON Schema 2020-12. Most are recognized by their
 // form, because many generators declare no dialect.
-import { isObject, type Schema } from './schema-keywords.js';
+import { isRecord } from '../is-record.js';
+import { compact } from '../objects.js';
+import type { Schema } from './schema-keywords.js';
 
 /** In these drafts, a schema with `$ref` has no other constraints. */
 const REF_STANDS_ALONE = /json-schema\.org\/draft-0[3-7]\//;
@@ -20,7 +22,7 @@ export function inCurrentDialect(given: Schema, dialect: unknown): Record<string
   }
   for (const [exclusive, bound] of Object.entries(BOUNDS))
     if (typeof schema[exclusive] === 'boolean') schema[exclusive] = schema[exclusive] ? schema[bound] : undefined;
-  if (isObject(dependencies)) {
+  if (isRecord(dependencies)) {
     const entries = Object.entries(dependencies);
     schema.dependentRequired ??= Object.fromEntries(entries.filter(([, one]) => Array.isArray(one)));
     schema.dependentSchemas ??= Object.fromEntries(entries.filter(([, one]) => !Array.isArray(one)));
@@ -31,7 +33,7 @@ export function inCurrentDialect(given: Schema, dialect: unknown): Record<string
     if (/^#\w/.test(schema.$id)) schema.$anchor = schema.$id.slice(1);
     schema.$id = undefined;
   }
-  return Object.fromEntries(Object.entries(schema).filter(([, value]) => value !== undefined));
+  return compact(schema);
 }
 
 /** A reference such as '#/items/0', for the translated document. */

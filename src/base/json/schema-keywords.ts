@@ -1,12 +1,12 @@
 // The keywords of JSON Schema 2020-12: which hold subschemas, and which values each may have.
+import { isRecord } from '../is-record.js';
+import { mapValues } from '../objects.js';
 
 export const DIALECT = 'https://json-schema.org/draft/2020-12/schema';
 
 export type Schema = Readonly<Record<string, unknown>>;
 
-export const isObject = (value: unknown): value is Schema =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
-export const isSchema = (value: unknown): boolean => isObject(value) || typeof value === 'boolean';
+export const isSchema = (value: unknown): boolean => isRecord(value) || typeof value === 'boolean';
 
 /** Those of 2020-12, and the annotations of OpenAPI. */
 export const KEYWORDS: readonly string[] = `
@@ -36,8 +36,8 @@ export function mapKeyword(
 ): unknown {
   if (HOLDS_ONE.test(keyword)) return convert(value);
   if (HOLDS_LIST.test(keyword) && Array.isArray(value)) return value.map((one, i) => convert(one, String(i)));
-  if (!HOLDS_MAP.test(keyword) || !isObject(value)) return value;
-  return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, convert(one, name)]));
+  if (!HOLDS_MAP.test(keyword) || !isRecord(value)) return value;
+  return mapValues(value, (one, name) => convert(one, name));
 }
 
 /** Converts the direct subschemas of the schema at the JSON pointer `at`. */
@@ -53,7 +53,7 @@ export function mapChildren(schema: Schema, at: string, convert: (child: unknown
 
 /** Converts a schema and all of its subschemas that are objects, innermost first. */
 export function mapSchema(schema: Schema, convert: (schema: Schema) => Schema): Schema {
-  return convert(mapChildren(schema, '#', (child) => (isObject(child) ? mapSchema(child, convert) : child)));
+  return convert(mapChildren(schema, '#', (child) => (isRecord(child) ? mapSchema(child, convert) : child)));
 }
 
 const TYPES: readonly unknown[] = ['null', 'boolean', 'integer', 'number', 'string', 'array', 'object'];
@@ -63,12 +63,12 @@ const isNames = (value: unknown): boolean => Array.isArray(value) && value.every
 const VALUES: readonly (readonly [RegExp, (value: unknown) => boolean])[] = [
   [HOLDS_ONE, isSchema],
   [HOLDS_LIST, isFilledList],
-  [HOLDS_MAP, isObject],
+  [HOLDS_MAP, isRecord],
   [/^type$/, (value) => (isFilledList(value) ? value : [value]).every((type) => TYPES.includes(type))],
   [/^enum$/, isFilledList],
   [/^examples$/, Array.isArray],
   [/^required$/, isNames],
-  [/^dependentRequired$/, (value) => isObject(value) && Object.values(value).every(isNames)],
+  [/^dependentRequired$/, (value) => isRecord(value) && Object.values(value).every(isNames)],
   [/^(min|max)(Length|Items|Properties|Contains)$/, (value) => Number.isInteger(value) && Number(value) >= 0],
   [/^(m|exclusiveM)(in|ax)imum$/, Number.isFinite],
   [/^multipleOf$/, (value) => typeof value === 'number' && value > 0],

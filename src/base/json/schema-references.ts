@@ -1,8 +1,10 @@
 // Rewrites the references of a JSON Schema as pointers from its root. The result has no ids, so it can be embedded in
 // another schema, and an id that a generator has repeated does no harm.
+
 import { unescape as percentDecoded } from 'node:querystring';
+import { isRecord } from '../is-record.js';
 import { pointerInCurrentDialect } from './schema-dialect.js';
-import { DIALECT, isObject, isSchema, mapChildren, type Schema } from './schema-keywords.js';
+import { DIALECT, isSchema, mapChildren, type Schema } from './schema-keywords.js';
 
 /** The base of relative ids. Nothing is ever fetched. */
 const ROOT_ID = 'https://schema.invalid/';
@@ -24,7 +26,7 @@ export function withLocalReferences(root: Schema, onDangling: (at: string) => vo
   }
 
   function rewrite(given: unknown, at: string, outer: string): unknown {
-    if (!isObject(given)) return given;
+    if (!isRecord(given)) return given;
     const { $id, $anchor: _, $ref, ...rest } = given;
     const base = absolute($id, outer);
     const schema = mapChildren(rest, at, (child, path) => rewrite(child, path, base));
@@ -41,7 +43,7 @@ export function withLocalReferences(root: Schema, onDangling: (at: string) => vo
 function locationsOfNames(root: Schema): ReadonlyMap<string, string> {
   const locations = new Map<string, string>();
   function visit(schema: unknown, at: string, outer: string): void {
-    if (!isObject(schema)) return;
+    if (!isRecord(schema)) return;
     const base = absolute(schema.$id, outer);
     const anchors = [schema.$anchor, schema.$dynamicAnchor].flatMap((name) => (name ? [`${base}#${name}`] : []));
     for (const name of [base, ...anchors]) if (!locations.has(name)) locations.set(name, at.replaceAll('%', '%25'));

@@ -37,12 +37,13 @@ export type Values<F extends Fields> = { readonly [Name in keyof F]?: ReturnType
 
 const names = new WeakMap<Fields, ReadonlyMap<string, string>>();
 
+/** The name of each field in code, by its abbreviation in Redis. */
+export const namesByStored = (fields: Fields): ReadonlyMap<string, string> =>
+  names.getOrInsertComputed(fields, () => new Map(Object.entries(fields).map(([name, field]) => [field.stored, name])));
+
 /** Converts an HGETALL reply. Unknown fields, such as those of a later version, are omitted. */
 export function readHash<F extends Fields>(fields: F, stored: Readonly<Record<string, string>>): Values<F> {
-  const byStored = names.getOrInsertComputed(
-    fields,
-    () => new Map(Object.entries(fields).map(([name, field]) => [field.stored, name])),
-  );
+  const byStored = namesByStored(fields);
   const values: Record<string, unknown> = {};
   for (const key in stored) {
     const name = byStored.get(key);

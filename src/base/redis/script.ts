@@ -103,6 +103,22 @@ export async function runScript(redis: Redis, script: Script, args: readonly Arg
   }
 }
 
+export type ScriptRunner<Scripts> = (name: keyof Scripts, args: readonly Argument[]) => Promise<Reply>;
+
+/**
+ * Runs the scripts of a store by name. Their first arguments are the key prefix, the time (empty for the server's own)
+ * and `fixed`.
+ */
+export function scriptRunner<Name extends string>(
+  redis: Redis,
+  scripts: Readonly<Record<Name, Script>>,
+  prefix: string,
+  now?: () => number,
+  ...fixed: Argument[]
+): ScriptRunner<typeof scripts> {
+  return (name, args) => runScript(redis, scripts[name], [prefix, now?.() ?? '', ...fixed, ...args]);
+}
+
 /** A function call with many more arguments overflows the stack. */
 const MAX_SPREAD = 50_000;
 

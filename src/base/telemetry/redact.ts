@@ -4,6 +4,7 @@
 import { types } from 'node:util';
 import { errorRecord } from '../errors/record.js';
 import { isRecord } from '../is-record.js';
+import { mapValues } from '../objects.js';
 
 export const REDACTED = '[redacted]';
 export const VARIABLE_NAME = /^[A-Z_][A-Z0-9_]{0,127}$/;
@@ -170,8 +171,7 @@ export function redactPayload(value: unknown): unknown {
 }
 
 /** The names are keys of approvals, such as 'rotate-token', and a person must be able to read what they approve. */
-const redactQuestions = (questions: object): object =>
-  Object.fromEntries(Object.entries(questions).map(([key, question]) => [key, redactPayload(question)]));
+const redactQuestions = (questions: object): object => mapValues(questions, (question) => redactPayload(question));
 
 const isLogin = (name: string, value: unknown): boolean => typeof value === 'string' && LOGIN_NAME.test(name);
 

@@ -1,5 +1,7 @@
 // Adds the aliases to the schemas of the OpenAPI document.
+
 import { z } from 'zod';
+import { mapValues } from '../objects.js';
 import { ENVELOPE_TYPES, envelopeFields } from './envelope.js';
 import { ACTING_AGENT, type BodyAliases, fieldOf, REQUEST_ALIASES } from './requests.js';
 import { RESPONSE_ALIASES, type ResponseAliases } from './responses.js';
@@ -27,7 +29,7 @@ export function documentAliases(schemas: Readonly<Record<string, Schema>>): Reco
 function messageFields(): Record<string, Schema> {
   const fields = z.toJSONSchema(z.object(envelopeFields), { io: 'input' }).properties as Record<string, Schema>;
   const description = 'Only in a coordination message.';
-  return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, { ...field, description }]));
+  return mapValues(fields, (field) => ({ ...field, description }));
 }
 
 function or(schema: Schema, type: string): Schema {

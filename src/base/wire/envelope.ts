@@ -1,9 +1,11 @@
 // The coordination message: an envelope around the body of a finding, an action, a request or a response.
+
 import { z } from 'zod';
 import { InvalidInput } from '../errors/errors.js';
+import { isRecord } from '../is-record.js';
 import { agentName } from '../names.js';
 import { validate } from '../validation/validate.js';
-import { type Fields, isFields } from './values.js';
+import type { Fields } from './values.js';
 
 export const ENVELOPE_TYPES = ['finding', 'action', 'request', 'response'] as const;
 export type EnvelopeType = (typeof ENVELOPE_TYPES)[number];
@@ -16,7 +18,7 @@ export const envelopeFields = {
 };
 
 /** No body that accepts an envelope has a field `source`. */
-export const isEnvelope = (given: Fields): boolean => isFields(given.source);
+export const isEnvelope = (given: Fields): boolean => isRecord(given.source);
 
 /** What a route takes: the body of one type, or 'any' whole message. */
 export type EnvelopeUse = EnvelopeType | 'any';
@@ -56,7 +58,7 @@ function bodyOf(type: EnvelopeType, given: Fields, session: string | undefined):
 
 /** A request with `to` is answered by a coordination message. One with `target` gets a response event. */
 const isExchange = (sent: unknown): sent is Fields & { readonly source: Fields } =>
-  isFields(sent) && isEnvelope(sent) && sent.type === 'request' && isFields(sent.request) && sent.request.to != null;
+  isRecord(sent) && isEnvelope(sent) && sent.type === 'request' && isRecord(sent.request) && sent.request.to != null;
 
 /** Makes the translated body of such a request an event, whose failure is a response too. */
 export function asRequestEvent(sent: Fields, body: Fields): Fields {

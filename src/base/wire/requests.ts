@@ -1,13 +1,15 @@
 // The aliases in the bodies of HTTP requests and AMQP messages, and their translation to the fields of the core.
+
 import { z } from 'zod';
 import { InvalidInput } from '../errors/errors.js';
+import { isRecord } from '../is-record.js';
 import { digestOf } from '../json/digest.js';
 import { agentName } from '../names.js';
 import { validate } from '../validation/validate.js';
 import { errorInText } from './agent-events.js';
 import { asRequestEvent, type EnvelopeUse, isEnvelope, openEnvelope } from './envelope.js';
 import { swarm } from './swarm.js';
-import { duration, type Fields, isFields, objectAsText } from './values.js';
+import { duration, type Fields, objectAsText } from './values.js';
 
 /** In place of a field: the alias names the agent that the request acts for, like the header `muster-agent`. */
 export const ACTING_AGENT = 'muster-agent';
@@ -173,7 +175,7 @@ export function translate(
     );
   const options: readonly unknown[] = schema instanceof z.ZodUnion ? schema.options : [schema];
   const objects = options.filter((option) => option instanceof z.ZodObject);
-  return objects.length === 1 && isFields(value) ? translateFields(table, objects[0]!, value, path, {}) : value;
+  return objects.length === 1 && isRecord(value) ? translateFields(table, objects[0]!, value, path, {}) : value;
 }
 
 /** Resolves aliases, converts widened fields, and drops null where it is not a value of the field. */

@@ -1,8 +1,10 @@
 // Swarm files, and their translation to patterns.
+
 import { z } from 'zod';
+import { isRecord } from '../is-record.js';
 import { agentName, name } from '../names.js';
 import { validate } from '../validation/validate.js';
-import { duration, type Fields, isFields } from './values.js';
+import { duration, type Fields } from './values.js';
 
 const MAX_AGENTS = 100;
 const MAX_TOPIC = 150;
@@ -63,7 +65,7 @@ export const swarm = z.discriminatedUnion('type', [investigation, refinement]).t
   ...(given.type === 'parallel_investigation' ? ofInvestigation(given) : ofRefinement(given)),
 }));
 
-export const isSwarmFile = (value: unknown): boolean => isFields(value) && 'swarm' in value;
+export const isSwarmFile = (value: unknown): boolean => isRecord(value) && 'swarm' in value;
 
 /** The pattern of a swarm file. Throws INVALID_INPUT. */
 export const patternOfSwarm = (file: unknown): Fields => validate(z.strictObject({ swarm }), file, 'The swarm').swarm;

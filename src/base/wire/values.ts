@@ -1,13 +1,12 @@
 // Values whose form on the wire differs from their form in the core.
+
 import { z } from 'zod';
+import { tryParse } from '../json/text.js';
 import { json } from '../json/value.js';
 import { show } from '../names.js';
 import { DURATION_HINT, durationMs } from '../time/duration.js';
 
 export type Fields = Readonly<Record<string, unknown>>;
-
-export const isFields = (value: unknown): value is Fields =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 const notDuration = ({ input }: { readonly input?: unknown }): string =>
   `${show(input)} is not a duration; ${DURATION_HINT}`;
@@ -34,9 +33,5 @@ export const objectAsText = jsonObject.transform((value) => JSON.stringify(value
 /** The inverse of objectAsText. undefined: the string is ordinary text. */
 export function objectInText(text: unknown): Fields | undefined {
   if (typeof text !== 'string' || !text.startsWith('{')) return undefined;
-  try {
-    return JSON.parse(text) as Fields;
-  } catch {
-    return undefined;
-  }
+  return tryParse(text) as Fields | undefined;
 }

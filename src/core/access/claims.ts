@@ -1,6 +1,7 @@
 // Maps the claims of a verified token to roles and a scope. Pure functions. A claim that cannot be read grants nothing.
 
 import type { z } from 'zod';
+import { isRecord } from '../../base/is-record.js';
 import { AGENT_PATTERN, limitKey, name } from '../../base/names.js';
 import { ANY, highestRole, type Principal, ROLES, type Role, type Scope, scope } from './contract.js';
 import { Unauthenticated } from './errors.js';
@@ -89,8 +90,7 @@ function offeredOf(claim: unknown): Pick<Principal, 'capabilities'> {
 /** The values of a claim that is a string, an integer, a list of those, or an object with the values as its keys. */
 function valuesOf(claim: unknown, splits: boolean): readonly string[] {
   if (typeof claim === 'string' && splits) return claim.split(' ');
-  if (typeof claim === 'object' && claim !== null && !Array.isArray(claim))
-    return Object.entries(claim).flatMap(([key, value]) => (value ? [key] : []));
+  if (isRecord(claim)) return Object.entries(claim).flatMap(([key, value]) => (value ? [key] : []));
   // A larger number has been rounded, and may have become the id of another organization.
   return [claim].flat().flatMap((one) => (typeof one === 'string' || Number.isSafeInteger(one) ? [String(one)] : []));
 }

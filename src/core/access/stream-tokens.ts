@@ -1,6 +1,6 @@
 // Stream tokens: short-lived credentials that let a browser read the output of one task or tree. A token is random, and
 // the store keeps its grant under the token's digest, so that every API process accepts it without a shared secret.
-import { createHash, randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import type { Clock } from '../../base/time/clock.js';
 import type { Principal, StreamGrant } from './contract.js';
 import { Unauthenticated } from './errors.js';
@@ -16,7 +16,7 @@ interface Deps {
 
 export const isStreamToken = (credential: string): boolean => credential.startsWith(PREFIX);
 
-const digestOf = (token: string): string => createHash('sha256').update(token).digest('hex');
+const digestOf = (token: string): string => hash('sha256', token);
 
 export async function issueStreamToken(
   { streamTokens, clock }: Deps,

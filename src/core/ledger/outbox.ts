@@ -1,10 +1,12 @@
 // The outbox of charges and decisions. The script that applies one also adds it here, so neither exists without the
 // other. Any process may then move entries to their store. An entry is removed only after it is stored, and the store
 // ignores a repeated entry, so each is stored exactly once.
+
 import type { z } from 'zod';
 import { batched } from '../../base/async/batch.js';
 import { clip } from '../../base/clip.js';
 import { InvalidInput } from '../../base/errors/errors.js';
+import { tryParse } from '../../base/json/text.js';
 
 export type Topic = 'charges' | 'decisions';
 
@@ -51,7 +53,7 @@ export function drainer<Value>(
       const page = await outbox.oldest(topic, PAGE);
       if (page.length === 0) break;
       const entries = page.flatMap(({ text, micros }) => {
-        const parsed = schema.safeParse(jsonOf(text));
+        const parsed = schema.safeParse(tryParse(text));
         if (parsed.success) return [{ value: parsed.data, micros }];
         damaged = text;
         return [];
@@ -66,13 +68,4 @@ export function drainer<Value>(
         `Muster did not write it, so it was discarded: ${clip(damaged, 200)}`,
       );
   });
-}
-
-/** undefined: it is not JSON. */
-function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

@@ -1,5 +1,7 @@
 // The Outbox of one partition on Redis. outbox.lua adds to it.
+
 import type { Redis } from 'ioredis';
+import { pairs } from '../../base/redis/fields.js';
 import { loadScript, runScript } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { CoreKeys } from '../catalog.js';
@@ -25,7 +27,7 @@ export class RedisOutbox implements Outbox {
       this.#redis.zrange(this.#keys.outbox(topic), '0', String(limit - 1), 'WITHSCORES'),
     );
     const flat = reply.flat();
-    return flat.flatMap((text, i) => (i % 2 === 0 ? [{ text, micros: Number(flat[i + 1]) }] : []));
+    return Array.from(pairs(flat), ([text, micros]) => ({ text, micros: Number(micros) }));
   }
 
   async remove(topic: Topic, entries: readonly OutboxEntry[]): Promise<void> {

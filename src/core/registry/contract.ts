@@ -170,6 +170,10 @@ export type AgentRecord = z.infer<typeof agentRecord>;
 export const offers = ({ capabilities }: AgentRecord, capability: string): boolean =>
   capabilities.some(({ name }) => name === capability);
 
+/** The capabilities of all these agents, with duplicates. */
+export const offeredNames = (agents: readonly AgentRecord[]): string[] =>
+  agents.flatMap(({ capabilities }) => capabilities.map(({ name }) => name));
+
 /** The number of occupied slots. An agent may have more tasks, some of which are waiting for a slot. */
 export const busySlots = ({ in_flight, capacity }: AgentRecord): number => Math.min(in_flight, capacity);
 

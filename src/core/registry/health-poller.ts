@@ -1,9 +1,9 @@
 // Probes agents that have a `base_url` over HTTP, and stores their health in the registry. Unhealthy agents are not
 // selected. Runs on the leader; while two managers both consider themselves leader, agents are probed twice.
-import { request as requestHttp } from 'node:http';
-import { request as requestHttps } from 'node:https';
+
 import { repeat, reportFailure, type Service } from '../../base/async/service.js';
-import { type AddressRules, addressRules, guardedLookup, urlProblem } from '../../base/net/addresses.js';
+import { type AddressRules, addressRules, urlProblem } from '../../base/net/addresses.js';
+import { probeStatus } from '../../base/net/probe.js';
 import type { CoreInstance } from '../instance.js';
 import type { AgentRecord } from './contract.js';
 import { failuresOf, healthOf, probeUrl } from './health.js';
@@ -75,31 +75,13 @@ class HealthPoller {
   }
 
   /** Resolves to why the probe failed, or to undefined if it succeeded. */
-  #probe(base: string, signal: AbortSignal): Promise<string | undefined> {
-    const rules = this.#rules;
-    const { clock } = this.#instance.ports;
-    const problem = urlProblem(base, rules);
-    if (problem !== undefined) return Promise.resolve(`base_url: ${problem}`);
-    const url = probeUrl(base);
-    return new Promise((resolve) => {
-      const send = url.protocol === 'https:' ? requestHttps : requestHttp;
-      const sent = send(url, { headers: { 'user-agent': 'muster' }, lookup: guardedLookup(rules), signal });
-      const cancel = clock.after(TIMEOUT_MS, () => {
-        resolve(`no response within ${TIMEOUT_MS} ms`);
-        sent.destroy();
-      });
-      sent.once('close', () => {
-        cancel();
-        resolve('the connection was closed');
-      });
-      sent.once('error', (error) => resolve(error.message));
-      sent.once('response', (response) => {
-        const status = response.statusCode ?? 0;
-        // The body is not needed, and may be long. Redirects are not followed, since their target has not been checked.
-        response.destroy();
-        resolve(status >= 200 && status < 300 ? undefined : `it responded with status ${status}`);
-      });
-      sent.end();
-    });
+  async #probe(base: string, signal: AbortSignal): Promise<string | undefined> {
+    const problem = urlProblem(base, this.#rules);
+    if (problem !== undefined) return `base_url: ${problem}`;
+    const status = await probeStatus(probeUrl(base), this.#rules, this.#instance.ports.clock, TIMEOUT_MS, signal);
+    if (status === 'timeout') return `no response within ${TIMEOUT_MS} ms`;
+    if (status === 'closed') return 'the connection was closed';
+    if (typeof status !== 'number') return status.message;
+    return status >= 200 && status < 300 ? undefined : `it responded with status ${status}`;
   }
 }

@@ -8,7 +8,7 @@ import { Channels } from '../../base/redis/channels.js';
 import { type Command, serverTime, writeAll } from '../../base/redis/commands.js';
 import { pairs } from '../../base/redis/fields.js';
 import { batchedOn } from '../../base/redis/in-process.js';
-import { type Argument, jsonForLua, loadScript, type Reply, runScript } from '../../base/redis/script.js';
+import { type Argument, jsonForLua, loadScript, type ScriptRunner, scriptRunner } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { type Cancel, type Clock, type Random, systemClock, systemRandom } from '../../base/time/clock.js';
 import type { CoreKeys } from '../catalog.js';
@@ -63,6 +63,7 @@ export class RedisAgentStore implements AgentStore {
   readonly reserve: AgentStore['reserve'];
   readonly #redis: Redis;
   readonly #keys: CoreKeys;
+  readonly #run: ScriptRunner<typeof scripts>;
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #now: (() => number) | undefined;
@@ -76,6 +77,7 @@ export class RedisAgentStore implements AgentStore {
     this.#redis = redis;
     this.#changes = new Channels(subscriber, (text) => [JSON.parse(text)]);
     this.#keys = keys;
+    this.#run = scriptRunner(redis, scripts, keys.prefix, options.now);
     this.#clock = options.clock ?? systemClock;
     this.#random = options.random ?? systemRandom;
     this.#now = options.now;
@@ -84,10 +86,6 @@ export class RedisAgentStore implements AgentStore {
     );
     this.reserve = (...request) => reserve(request);
     redis.on('close', () => this.#processes.reset());
-  }
-
-  #run(name: keyof typeof scripts, args: readonly Argument[]): Promise<Reply> {
-    return runScript(this.#redis, scripts[name], [this.#keys.prefix, this.#now?.() ?? '', ...args]);
   }
 
   async join(card: AgentCard, instance: string, kind: AgentRecord['kind'], leaseMs: number): Promise<AgentRecord> {

@@ -2,6 +2,7 @@
 
 import { BROKEN_STREAM } from '../../base/errors/failed-response.js';
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
+import { compact } from '../../base/objects.js';
 import { distinctIds } from './distinct-ids.js';
 import type { Answer, Model, ModelRequest, Part } from './protocol.js';
 
@@ -65,8 +66,7 @@ export async function collect(
         content.push(blocks.get(key)!);
       }
       // As in the SDK, the last metadata of a block applies. It holds the signature of reasoning, for example.
-      const given = Object.entries(rest).filter(([, value]) => value !== undefined);
-      Object.assign(blocks.get(key)!, Object.fromEntries(given)).text += delta;
+      Object.assign(blocks.get(key)!, compact(rest)).text += delta;
     } else if (type === 'error') throw part.error;
     else if (type === 'stream-start' || type === 'finish') Object.assign(answer, fields);
     else if (type === 'response-metadata') Object.assign(answer, { response: { ...answer.response, ...fields } });

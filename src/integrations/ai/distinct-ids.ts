@@ -1,5 +1,6 @@
 // Some servers give all tool calls of a response the same id. A page would show them as one call, and its user would
 // approve one input for another. So each call gets its own id before anything reads the response.
+import { addCount } from '../../base/counts.js';
 import type { Part } from './protocol.js';
 
 /** Returns a function for the parts of one response, in their order. */
@@ -11,7 +12,7 @@ export function distinctIds(): (part: Part) => Part {
     // A provider's result refers to the provider's id.
     if (providerExecuted) return part;
     if (type === 'tool-input-start') begun.set(id, Math.max(begun.get(id) ?? 0, completed.get(id) ?? 0) + 1);
-    if (type === 'tool-call') completed.set(toolCallId, (completed.get(toolCallId) ?? 0) + 1);
+    if (type === 'tool-call') addCount(completed, toolCallId);
     if (type === 'tool-call') return numbered(part, 'toolCallId', completed.get(toolCallId));
     return type.startsWith('tool-input-') ? numbered(part, 'id', begun.get(id)) : part;
   };

@@ -1,8 +1,10 @@
 // A step records a Date, URL or Buffer as the result of its toJSON(). The SDK and the code of tools expect the
 // original, so the steps of `muster/ai` record where these values were.
+
 import { hash } from 'node:crypto';
 import { types as is } from 'node:util';
 import { canonical, digestOf, digestOfJson } from '../../base/json/digest.js';
+import { mapValues } from '../../base/objects.js';
 import { encodeValue } from '../../core/adapter/history.js';
 
 type Path = readonly (string | number)[];
@@ -78,5 +80,5 @@ function replace(
     typeof item === 'object' ? replace(item, convert, [...path, name], [...ancestors, value]) : item;
   if (Array.isArray(value)) return value.map(inner);
   if (!isPlain(value) || 'toJSON' in value) return convert(value, path);
-  return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, inner(item, name)]));
+  return mapValues(value, (item, name) => inner(item, name));
 }

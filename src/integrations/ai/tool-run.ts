@@ -7,6 +7,7 @@ import { inspect } from 'node:util';
 import type { RetryPolicy } from '../../base/async/retry.js';
 import { errorMessage, errorRecord } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
+import { mapValues } from '../../base/objects.js';
 import { decodeValue, historiesOf } from '../../core/adapter/history.js';
 import {
   type ApprovalStepOptions,
@@ -574,7 +575,5 @@ function restored(today: unknown, recorded: unknown): unknown {
   if (fingerprintOf(today) === fingerprintOf(recorded)) return today;
   if (Array.isArray(today)) return today.map((item, i) => restored(item, Object(recorded)[i]));
   if (!isPlain(today)) return recorded;
-  return Object.fromEntries(
-    Object.entries(today).map(([name, item]) => [name, restored(item, Object(recorded)[name])]),
-  );
+  return mapValues(today, (item, name) => restored(item, Object(recorded)[name]));
 }

@@ -1,5 +1,6 @@
 // Checks code against all unfinished and scheduled work. It replays the workflows of that code, and accounts for the rest.
 
+import { addCount } from '../../base/counts.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { systemClock } from '../../base/time/clock.js';
 import type { Offer } from '../../core/adapter/index.js';
@@ -60,7 +61,7 @@ export async function checkCode(
   /** Counts the work that a deployment does not give to this code. */
   const isElsewhere = (release: string | undefined, count: number): boolean => {
     if (release === undefined || release === options.release || query.ids !== undefined) return false;
-    pinned.set(release, (pinned.get(release) ?? 0) + count);
+    addCount(pinned, release, count);
     return true;
   };
   let checked = 0;

@@ -1,6 +1,8 @@
 // Compares the cost of a rehearsal with that of its records.
+
 import { exact } from '../../core/policies/budgets/contract.js';
-import { amountOf, unitsOf } from '../../core/policies/costs/report.js';
+import { amountOf } from '../../core/policies/budgets/rules.js';
+import { unitsOf } from '../../core/policies/costs/report.js';
 import type { RehearsalReport, RehearsalSummary } from './contract.js';
 
 export interface CostChange {

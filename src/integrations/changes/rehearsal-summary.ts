@@ -3,7 +3,8 @@
 import { formatDuration } from '../../base/time/duration.js';
 import { count, list } from '../../base/wording.js';
 import type { Amounts } from '../../core/policies/budgets/contract.js';
-import { amountOf, unitsOf } from '../../core/policies/costs/report.js';
+import { amountOf } from '../../core/policies/budgets/rules.js';
+import { unitsOf } from '../../core/policies/costs/report.js';
 import { GROUPS, type Group, type RehearsalReport, type RehearsalSummary, type RehearsedCase } from './contract.js';
 import { costChange, costUnits } from './cost-change.js';
 import { numberText, verb } from './lines.js';

@@ -8,6 +8,7 @@ import { Instance } from '../../app/instance.js';
 import { startManager } from '../../app/manager/manager.js';
 import { MemoryWorld, portsOf } from '../../app/memory-stores.js';
 import { onAbort } from '../../base/async/on-abort.js';
+import { mapValues } from '../../base/objects.js';
 import { isolatedConfig } from '../../base/process/config.js';
 import type { Offer } from '../../core/adapter/index.js';
 import { type Entry, MAX_HISTORY, type Trial, WorkflowFull, type WorkflowRecord } from '../../core/adapter/trials.js';
@@ -186,4 +187,4 @@ function withoutOutsideData(entry: Entry): Entry {
 }
 
 const outcomesOf = (results: Readonly<Record<string, unknown>>): Record<string, TaskOutcome> =>
-  Object.fromEntries(Object.entries(results).map(([key, output]) => [key, { status: 'completed', output } as never]));
+  mapValues(results, (output) => ({ status: 'completed', output }) as never);

@@ -3,10 +3,12 @@
 // LangGraph skips a call whose id has a result, and tools put the id into the keys of their effects. So a reused id is
 // replaced in the model's answer, before any node sees it. The new id depends only on where the model was called, so a
 // node that restarts gets the same one. clients/python/src/muster/langgraph/_call_ids.py has the same rule.
+
 import type { AIMessage, BaseMessage } from '@langchain/core/messages';
 import type { ChatGeneration, LLMResult } from '@langchain/core/outputs';
 import { AsyncLocalStorageProviderSingleton } from '@langchain/core/singletons';
 import { digestOf } from '../../base/json/digest.js';
+import { mapValues } from '../../base/objects.js';
 import { uniqueCallId } from '../ai/call-ids.js';
 import { nodeOf } from './namespaces.js';
 
@@ -71,8 +73,7 @@ function withIds(message: AIMessage, given: readonly string[], own: readonly str
       return { ...part, [field]: own[i] };
     });
   };
-  const withLists = (fields: object): object =>
-    Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, replaced(value)]));
+  const withLists = (fields: object): object => mapValues(fields, (value) => replaced(value));
   const copied = (fields: { additional_kwargs?: object; response_metadata?: object }): object => ({
     ...withLists(fields),
     ...(fields.additional_kwargs && { additional_kwargs: withLists(fields.additional_kwargs) }),

@@ -1,5 +1,5 @@
 // Makes the commits of an agent available to later tasks, on a branch under `muster/`.
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { z } from 'zod';
@@ -26,7 +26,7 @@ export function branchName(wanted: string | undefined, message: string, identity
     .toLowerCase()
     .replace(/[^a-z0-9]+/g, '-')
     .replace(/^-|-$/g, '');
-  const mark = createHash('sha256').update(JSON.stringify(identity)).digest('hex').slice(0, 8);
+  const mark = hash('sha256', JSON.stringify(identity)).slice(0, 8);
   const name = wanted?.replace(/^muster\//, '') ?? `${slug.slice(0, 40) || 'change'}-${mark}`;
   assertSafeRef(name);
   return `muster/${name}`;

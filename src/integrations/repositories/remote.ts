@@ -2,7 +2,7 @@
 //
 // Processes share a mirror without locks, so one that is killed blocks nobody. Git only adds objects to it. The names of
 // those objects are then replaced as a whole, by renaming a new `packed-refs` file into place.
-import { createHash, randomUUID } from 'node:crypto';
+import { hash, randomUUID } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { inBatches } from '../../base/in-batches.js';
@@ -65,7 +65,7 @@ export async function mirrorOf(given: string, { workspace, signal, rules }: Mirr
   const head = remote.get('HEAD');
   if (head === undefined) throw notOnRemote(url, 'default branch', 'Push a commit to its default branch.');
 
-  const path = join(place, createHash('sha256').update(url).digest('hex').slice(0, 32), basename(url, '.git'));
+  const path = join(place, hash('sha256', url).slice(0, 32), basename(url, '.git'));
   const stored = refsIn(await storedRefs(path, url, head, signal));
   const mirror = { ...(await openRepository(path, signal)), url };
   const complete = new Set(stored.values());

@@ -1,13 +1,14 @@
 // Applies the aliases of src/base/wire/ to requests and responses. Operations see only the names of the core.
+
 import { z } from 'zod';
 import type { Instance } from '../../app/instance.js';
+import { isRecord } from '../../base/is-record.js';
 import { REQUEST_SCHEMAS, RESPONSE_SCHEMAS } from '../../base/validation/named-schemas.js';
 import { validate } from '../../base/validation/validate.js';
 import { STRICT_EVENTS, selectsStrict } from '../../base/wire/agent-events.js';
 import { withResponseMessage } from '../../base/wire/envelope.js';
 import { ACTING_AGENT, fromAliases, type Lookup, REQUEST_ALIASES } from '../../base/wire/requests.js';
 import { RESPONSE_ALIASES, withAliases } from '../../base/wire/responses.js';
-import { isFields } from '../../base/wire/values.js';
 import { LeaseLost, TaskNotFound } from '../../core/queue/task/errors.js';
 import { namedAgent } from './actor.js';
 import type { Call, Route, RouteResponse } from './route.js';
@@ -24,7 +25,7 @@ export async function translateRequest(
 ): Promise<Sent> {
   if (STRICT_EVENTS in headers) validate(strictHeader, headers[STRICT_EVENTS], `The ${STRICT_EVENTS} header`);
   const table = route.body && REQUEST_ALIASES[REQUEST_SCHEMAS.get(route.body)?.id ?? ''];
-  if (table === undefined || !isFields(body)) return { body, headers };
+  if (table === undefined || !isRecord(body)) return { body, headers };
   const { session_id: session } = params as { readonly session_id?: string };
   const own = await fromAliases(table, route.body as z.ZodObject, body, lookupIn(instance), {
     actingAgent: namedAgent(headers),
@@ -37,7 +38,7 @@ export async function translateRequest(
 export function translateResponse({ responses }: Route, response: RouteResponse, sent: Sent): RouteResponse {
   const schema = responses[response.status]?.schema;
   const { body } = response;
-  if (schema === undefined || !isFields(body)) return response;
+  if (schema === undefined || !isRecord(body)) return response;
   const name = RESPONSE_SCHEMAS.get(schema)?.id ?? '';
   const isStrict = selectsStrict(sent.headers);
   if (name === 'AgentResponse') return { ...response, body: withResponseMessage(sent.body, body, isStrict) };

@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { SSE_TYPE } from '../../base/net/sse.js';
+import { mapValues } from '../../base/objects.js';
 import { REQUEST_SCHEMAS, RESPONSE_SCHEMAS } from '../../base/validation/named-schemas.js';
 import { documentAliases } from '../../base/wire/document.js';
 import { FEATURES } from '../operations/catalog.js';
@@ -143,9 +144,7 @@ function responseOf({ description, schema, content, mayStream, headers = {} }: R
     ...(Object.keys(all).length === 0
       ? {}
       : {
-          headers: Object.fromEntries(
-            Object.entries(all).map(([name, text]) => [name, { description: text, schema: { type: 'string' } }]),
-          ),
+          headers: mapValues(all, (text) => ({ description: text, schema: { type: 'string' } })),
         }),
     ...(schema === undefined && content === undefined
       ? {}

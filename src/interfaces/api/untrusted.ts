@@ -4,6 +4,7 @@ import { type Stores, storeReader } from '../../app/stores.js';
 import { tenantReader } from '../../app/tenant-reader.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { agentOf } from '../../base/instances.js';
+import { unicodeEscape } from '../../base/json/text.js';
 import { taskId } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Principal } from '../../core/access/contract.js';
@@ -78,7 +79,7 @@ export class ResponseMark {
         ? await markOfRead(tenantReader(storeReader(client.instance), client.callerContext), given, body)
         : markShownIn(body, given));
     if (mark === undefined) return response;
-    const ascii = JSON.stringify(mark).replace(/[^ -~]/g, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`);
+    const ascii = JSON.stringify(mark).replace(/[^ -~]/g, unicodeEscape);
     return { ...response, headers: { ...response.headers, 'muster-untrusted': ascii } };
   }
 }

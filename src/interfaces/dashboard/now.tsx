@@ -6,6 +6,7 @@ import { stateName } from '../../core/tasks/rules/state-names.js';
 import type { TaskDetails } from '../../modules/views/details/contract.js';
 import { taskRequests } from '../../modules/views/details/requests.js';
 import type { CapabilityState, Need, NeedKind, Overview } from '../../modules/views/overview/contract.js';
+import { fleetLine } from '../../modules/views/overview/fleet-line.js';
 import { recount } from './approvals/count.js';
 import {
   Action,
@@ -88,12 +89,8 @@ function headline({ total }: Overview): string {
   return total === 1 ? '1 item needs attention.' : `${total.toLocaleString('en')} items need attention.`;
 }
 
-function fleet({ agents, slots, finished_last_minute: finished }: Overview): string {
-  if (agents.online === 0) return 'No agent is online.';
-  const draining = agents.draining === 0 ? '' : ` (${agents.draining} draining)`;
-  const done = finished === undefined ? '' : `, ${count(finished, 'task')} finished in the last full minute`;
-  return `${count(agents.online, 'agent')} online${draining}, ${slots.busy} of ${count(slots.total, 'slot')} busy${done}.`;
-}
+const fleet = (overview: Overview): string =>
+  overview.agents.online === 0 ? 'No agent is online.' : fleetLine(overview);
 
 function Needs({ overview, reload }: { readonly overview: Overview; readonly reload: () => void }) {
   const [opened, setOpened] = useState<readonly NeedKind[]>([]);

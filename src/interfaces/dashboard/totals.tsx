@@ -1,4 +1,5 @@
 // The totals of the whole fleet, each with a link to its list.
+import { sum } from '../../base/counts.js';
 import type { Overview } from '../../modules/views/overview/contract.js';
 import { waiting as approvals } from './approvals/count.js';
 import { at } from './router.js';
@@ -6,7 +7,6 @@ import { at } from './router.js';
 /** It keeps its place until the overview has loaded, so that nothing moves under the pointer. */
 export function Totals({ overview }: { readonly overview: Overview | undefined }) {
   const { capabilities = [], needs = [], more, agents } = overview ?? {};
-  const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0);
   const shown = (number: number, isMore = false): string => number.toLocaleString('en') + (isMore ? '+' : '');
   const all = { tenant: undefined };
   const tasksIn = (state: string): string => at(['work'], { ...all, list: 'tasks', state });

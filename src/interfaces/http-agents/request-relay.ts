@@ -30,7 +30,7 @@ import { termsIn } from '../../core/messaging/requests/terms.js';
 import { UntrustedRefused } from '../../core/queue/task/errors.js';
 import { strictest } from '../../core/queue/task/untrusted/contract.js';
 import { chainText, guardOf } from '../../core/queue/task/untrusted/rules.js';
-import { type AgentRecord, isProcessOf } from '../../core/registry/contract.js';
+import { type AgentRecord, isProcessOf, offers } from '../../core/registry/contract.js';
 
 /** How far the caller's clock may be behind before its requests count as expired too early. */
 const CLOCK_SKEW_MS = 2000;
@@ -130,7 +130,7 @@ export function readRequest(
 /** Whether it is a broadcast that the agent does not ignore. */
 export function isBroadcastFor(agent: AgentRecord, { target_agent: target, action, exclude }: RequestEvent): boolean {
   const isExcluded = Array.isArray(exclude) && exclude.some((id) => isProcessOf(agent, String(id)));
-  return target === '*' && !isExcluded && agent.capabilities.some(({ name }) => name === action);
+  return target === '*' && !isExcluded && offers(agent, action);
 }
 
 /** Whether the agent gets the request. If not, the caller is told why, unless the agent ignores it as a broadcast. */

@@ -68,20 +68,9 @@ export interface Services {
   };
   /** Ends all processes, and removes the directory unless `keepData` is set. Safe to call twice. */
   stop(): Promise<void>;
-  /** Kills RabbitMQ with SIGKILL, like a crash. */
-  killBroker(): Promise<void>;
-  /**
-   * Restarts RabbitMQ with the same port and data, shutting it down first if needed. Resolves when it accepts
-   * connections.
-   */
-  restartBroker(): Promise<void>;
-  /** Stops RabbitMQ with SIGSTOP. Connections stay open but get no response. */
-  pauseBroker(): void;
-  resumeBroker(): void;
-  killRedis(): Promise<void>;
-  restartRedis(): Promise<void>;
-  pauseRedis(): void;
-  resumeRedis(): void;
+  /** The servers themselves, for tests that kill, pause or restart one. A restart keeps the port and the data. */
+  readonly broker: PrivateServer | undefined;
+  readonly redis: PrivateServer | undefined;
 }
 
 interface State {
@@ -186,8 +175,6 @@ async function launch(options: LaunchOptions): Promise<Services> {
     if (postgres) void restartAfterCrashes('PostgreSQL', postgres);
   }
 
-  const theBroker = () => requireServer(broker, 'RabbitMQ', 'rabbitmq');
-  const theRedis = () => requireServer(redis, 'Redis', 'redis');
   return {
     ...(broker && { amqpUrl: amqpUrl(state) }),
     ...(broker && ports.management && { managementUrl: managementUrl(state) }),
@@ -205,22 +192,9 @@ async function launch(options: LaunchOptions): Promise<Services> {
       isStopping = true;
       return guard.stop();
     },
-    killBroker: async () => theBroker().kill(),
-    restartBroker: async () => theBroker().restart(),
-    pauseBroker: () => theBroker().pause(),
-    resumeBroker: () => theBroker().resume(),
-    killRedis: async () => theRedis().kill(),
-    restartRedis: async () => theRedis().restart(),
-    pauseRedis: () => theRedis().pause(),
-    resumeRedis: () => theRedis().resume(),
+    broker,
+    redis,
   };
-}
-
-function requireServer(server: PrivateServer | undefined, title: string, option: string): PrivateServer {
-  if (server) return server;
-  throw new Error(
-    `There is no private ${title}: startServices was called with \`${option}: false\`. Next: leave that option out.`,
-  );
 }
 
 async function prepareDirectory(directory: string, keepData: boolean, log: (line: string) => void): Promise<void> {

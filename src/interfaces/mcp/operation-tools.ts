@@ -7,6 +7,7 @@ import { tenantReader } from '../../app/tenant-reader.js';
 import { InvalidConfig } from '../../base/errors/errors.js';
 import { Forbidden } from '../../base/errors/http-errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
+import { isRecord } from '../../base/is-record.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
 import { unknownName } from '../../base/validation/closest.js';
 import { validate } from '../../base/validation/validate.js';
@@ -106,7 +107,7 @@ function toolOf(client: Client, operation: Operation | StoreQuery): Tool {
           ? await operation.run(tenantReader(storeReader(client.instance), client.callerContext), own)
           : await perform(operation, caller, own);
       if (operation.output === undefined) return { done: true };
-      return typeof answer === 'object' && answer !== null && !Array.isArray(answer) ? answer : { answer };
+      return isRecord(answer) ? answer : { answer };
     },
   };
 }

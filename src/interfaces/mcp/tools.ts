@@ -1,10 +1,12 @@
 // The tools of the MCP server. Each serves one intent, and has a short definition, since models read all definitions
 // before they start.
+
 import { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { type Json, json } from '../../base/json/value.js';
 import { name, taskId } from '../../base/names.js';
+import { mapValues } from '../../base/objects.js';
 import type { Principal } from '../../core/access/contract.js';
 import { CHOICES } from '../../core/ports/votes/contract.js';
 import { ACTION_TYPES, CATEGORIES, type Finding, MAX_EVIDENCE } from '../../modules/collaboration/sessions/contract.js';
@@ -276,7 +278,7 @@ function shortened({ evidence, ...finding }: Finding) {
 }
 
 const withTruncatedValues = (context: Readonly<Record<string, Json>>): Record<string, Json> =>
-  Object.fromEntries(Object.entries(context).map(([name, value]) => [name, truncate(value)]));
+  mapValues(context, (value) => truncate(value));
 
 function truncate(value: Json): Json {
   const whole = typeof value === 'string' ? value : JSON.stringify(value);

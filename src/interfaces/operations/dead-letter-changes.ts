@@ -4,6 +4,7 @@
 import { z } from 'zod';
 import { json } from '../../base/json/value.js';
 import { agentName, name } from '../../base/names.js';
+import { compact } from '../../base/objects.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
 import { letterEdit, replayNotes } from '../../core/queue/dead-letters/contract.js';
 import { LetterChanged } from '../../core/queue/dead-letters/errors.js';
@@ -257,11 +258,10 @@ export const operations = [editDeadLetter, planReplay, replayDeadLetters, discar
 
 function toOptions(given: z.output<typeof replay>): ReplayOptions {
   const { select, canary_timeout_seconds: timeoutSeconds, to, ...rest } = given;
-  const chosen =
-    to === undefined ? {} : Object.fromEntries(Object.entries(to).filter(([, value]) => value !== undefined));
+  const chosen = to === undefined ? {} : compact(to);
   return {
     filter: selected(select),
-    ...Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined)),
+    ...compact(rest),
     ...(timeoutSeconds === undefined ? {} : { canaryTimeoutMs: timeoutSeconds * 1000 }),
     ...(Object.keys(chosen).length === 0 ? {} : { to: chosen }),
   };

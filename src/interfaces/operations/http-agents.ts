@@ -5,7 +5,7 @@ import { z } from 'zod';
 import type { Instance } from '../../app/instance.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { httpAdviceFields, reportedAdvice } from '../../base/errors/reported-advice.js';
-import { innerErrors } from '../../base/errors/schema.js';
+import { innerErrors, reportedError } from '../../base/errors/schema.js';
 import { json } from '../../base/json/value.js';
 import { agentName, taskId } from '../../base/names.js';
 import { isoTime } from '../../base/time/clock.js';
@@ -130,12 +130,7 @@ const completion = takes('Completion', fence.extend({ output: json.default(null)
 const failure = takes(
   'Failure',
   fence.extend({
-    error: z.strictObject({
-      code: z.string().min(1).max(64),
-      message: z.string().max(2000),
-      stack: z.string().max(4000).optional(),
-      ...innerErrors,
-    }),
+    error: reportedError.extend(innerErrors),
     retryable: z.boolean().default(true).meta({ description: 'Set to false to fail the task without a retry.' }),
     ...httpAdviceFields,
   }),

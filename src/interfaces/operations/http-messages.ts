@@ -6,6 +6,7 @@ import { clip } from '../../base/clip.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { Forbidden } from '../../base/errors/http-errors.js';
 import { httpAdviceFields, reportedAdvice } from '../../base/errors/reported-advice.js';
+import { reportedError } from '../../base/errors/schema.js';
 import { json } from '../../base/json/value.js';
 import { agentName, messageId, name, runId, taskId } from '../../base/names.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
@@ -244,11 +245,7 @@ const failEvent = operation({
     z.strictObject({
       receipt,
       attempt: z.int().min(1).meta({ description: 'From the claim, plus one for each retry with `keep`.' }),
-      error: z.strictObject({
-        code: z.string().min(1).max(64),
-        message: z.string().max(2000),
-        stack: z.string().max(4000).optional(),
-      }),
+      error: reportedError,
       retryable: z.boolean().default(true).meta({ description: 'Set to false to make it a dead letter immediately.' }),
       retry_after_seconds: httpAdviceFields.retry_after_seconds.meta({
         description: 'The minimum wait before a retry.',

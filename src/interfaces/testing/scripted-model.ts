@@ -1,5 +1,5 @@
 // A language model for versions 6 and 7 of the AI SDK that answers from a script, for tests and demonstrations.
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { propertyOf } from '../../base/errors/record.js';
 import { show } from '../../base/names.js';
@@ -179,7 +179,7 @@ function requestOf({ prompt, tools = [] }: ModelRequest): ScriptedRequest {
 
 function contentOf({ reasoning, text, toolCalls = [] }: ScriptedAnswer, prompt: readonly Message[]): Content[] {
   // Ids are repeatable, and still differ between the turns of a conversation that several processes answer.
-  const digest = createHash('sha256').update(JSON.stringify(prompt)).digest('hex').slice(0, 12);
+  const digest = hash('sha256', JSON.stringify(prompt)).slice(0, 12);
   return [
     ...(reasoning ? [{ type: 'reasoning' as const, text: reasoning }] : []),
     ...(text ? [{ type: 'text' as const, text }] : []),

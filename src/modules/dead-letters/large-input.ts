@@ -1,6 +1,8 @@
 // Dead letters whose input is in the blob store. Operators see, edit and export the body with its input; the stored body
 // has a reference.
+
 import { propertyOf } from '../../base/errors/record.js';
+import { isRecord } from '../../base/is-record.js';
 import type { Values } from '../../core/data/values/values.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { oversize } from '../../core/queue/submit/prepare.js';
@@ -17,7 +19,7 @@ interface Deps {
 export function parametersOf(body: Buffer | undefined): Partial<TaskMessage> | undefined {
   try {
     const message: unknown = JSON.parse(body?.toString() ?? '');
-    return typeof message === 'object' && message !== null && !Array.isArray(message) ? { ...message } : undefined;
+    return isRecord(message) ? { ...message } : undefined;
   } catch {
     return undefined;
   }

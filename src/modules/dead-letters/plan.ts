@@ -7,7 +7,7 @@ import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { positionIn } from '../../core/queue/dead-letters/position.js';
 import { digestOfKey } from '../../core/queue/submit/unique.js';
 import { isCompensation } from '../../core/queue/task/rules/of-workflow.js';
-import type { AgentRecord } from '../../core/registry/contract.js';
+import { type AgentRecord, offers } from '../../core/registry/contract.js';
 import { type Task, type TaskMessage, taskMessage } from '../../core/tasks/contract.js';
 import { Ancestry, changesInput } from '../../core/tasks/replay/ancestry.js';
 import { findSuperseded } from '../../core/tasks/replay/superseded.js';
@@ -108,7 +108,7 @@ function plannerWith(deps: PlannerDeps, read: ReadBodies, agents: readonly Agent
       (agent) =>
         agent.status !== 'offline' &&
         (options.to?.agent === undefined || agent.agent_id === options.to.agent) &&
-        agent.capabilities.some(({ name }) => name === capability),
+        offers(agent, capability),
     ).length;
   const forgotten = async (id: string, capability: string): Promise<string[]> =>
     isGraph(agents, capability) ? ['all nodes of its graph'] : forgottenSteps(deps, id);

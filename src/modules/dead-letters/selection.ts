@@ -1,7 +1,9 @@
 // Dead-letter filters, as query parameters and as request body fields.
+
 import { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { name, runId, taskId } from '../../base/names.js';
+import { compact } from '../../base/objects.js';
 import { flag, tenantFilter } from '../../base/paging.js';
 import { timestamp } from '../../base/time/timestamp.js';
 import { takes } from '../../base/validation/named-schemas.js';
@@ -76,7 +78,7 @@ export function toFilter({ all: _, since, until, ...rest }: Given): LetterFilter
     since: since === undefined ? undefined : Date.parse(since),
     until: until === undefined ? undefined : Date.parse(until),
   };
-  return Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined)) as Defined<LetterFilter>;
+  return compact(given) as Defined<LetterFilter>;
 }
 
 /** Throws INVALID_INPUT if nothing is selected. */

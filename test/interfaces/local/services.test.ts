@@ -96,7 +96,7 @@ describe('private servers', () => {
     const { amqpUrl, redisUrl } = services;
     await put(amqpUrl!, 'kept');
     await withRedis(redisUrl!, (redis) => redis.set('kept', 'too'));
-    await Promise.all([services.restartBroker(), services.restartRedis()]);
+    await Promise.all([services.broker!.restart(), services.redis!.restart()]);
     expect(services).toMatchObject({ amqpUrl, redisUrl });
     expect(await take(amqpUrl!)).toBe('kept');
     expect(await withRedis(redisUrl!, (redis) => redis.get('kept'))).toBe('too');
@@ -108,10 +108,10 @@ describe('private servers', () => {
   it('recover from a crash on the same port with their confirmed data: RabbitMQ', async () => {
     const before = { url: services.amqpUrl!, pid: services.pids.rabbitmq };
     await put(before.url, 'survives');
-    await services.killBroker();
+    await services.broker!.kill();
     expect(services.pids.rabbitmq).toBeUndefined();
     expect(await isOpen(before.url)).toBe(false);
-    await services.restartBroker();
+    await services.broker!.restart();
     expect(services.amqpUrl).toBe(before.url);
     expect(services.pids.rabbitmq).not.toBe(before.pid);
     expect(await take(before.url)).toBe('survives');
@@ -120,9 +120,9 @@ describe('private servers', () => {
   it('recover from a crash on the same port with their confirmed data: Redis', async () => {
     const url = services.redisUrl!;
     await withRedis(url, (redis) => redis.set('survives', 'yes'));
-    await services.killRedis();
+    await services.redis!.kill();
     expect(await isOpen(url)).toBe(false);
-    await services.restartRedis();
+    await services.redis!.restart();
     expect(services.redisUrl).toBe(url);
     expect(await withRedis(url, (redis) => redis.get('survives'))).toBe('yes');
   });
@@ -131,10 +131,10 @@ describe('private servers', () => {
     const port = portOf(services.amqpUrl!);
     const greeting = 'AMQP\x00\x00\x09\x01';
     const greets = (withinMs: number) => respondsWith(port, greeting, (reply) => reply.startsWith('\x01'), withinMs);
-    services.pauseBroker();
+    services.broker!.pause();
     expect(await isOpen(services.amqpUrl!)).toBe(true);
     expect(await greets(200)).toBe(false);
-    services.resumeBroker();
+    services.broker!.resume();
     expect(await greets(60_000)).toBe(true);
   });
 

@@ -2,6 +2,7 @@
 // RabbitMQ, and passes the same conformance tests. Messages are delivered on the next clock tick, never inside a
 // caller's publish or ack.
 
+import { addCount } from '../../counts.js';
 import { InvalidConfig, NotSupported } from '../../errors/errors.js';
 import { type Clock, randomName, systemClock } from '../../time/clock.js';
 import { isDelayQueue } from '../delay-ladder.js';
@@ -76,7 +77,7 @@ export class MemoryBroker {
   }[] {
     const out = new Map<MemoryQueue, number>();
     for (const handle of this.#handles) {
-      for (const { queue } of handle.unsettled) out.set(queue, (out.get(queue) ?? 0) + 1);
+      for (const { queue } of handle.unsettled) addCount(out, queue);
     }
     return [...this.#queues].map(([name, queue]) => ({
       queue: name,

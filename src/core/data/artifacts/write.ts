@@ -1,5 +1,5 @@
 // Stores an artifact for an attempt, whether its agent uses the SDK or HTTP.
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { Readable } from 'node:stream';
 import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
@@ -90,4 +90,4 @@ async function write(
   return artifact;
 }
 
-const digestOf = (content: string | Uint8Array): string => createHash('sha256').update(content).digest('hex');
+const digestOf = (content: string | Uint8Array): string => hash('sha256', content);

@@ -4,7 +4,7 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { similarNames } from '../../../base/validation/similar-names.js';
 import type { CoreInstance } from '../../instance.js';
 import { agentBreaker } from '../../policies/breakers/rules.js';
-import { type AgentRecord, isProcessOf, isReplica, offers } from '../../registry/contract.js';
+import { type AgentRecord, isProcessOf, isReplica, offeredNames, offers } from '../../registry/contract.js';
 import type { Registry } from '../../registry/registry.js';
 import { candidateOf, isPresumed } from './delivery.js';
 import { NoAgentAvailable } from './errors.js';
@@ -99,7 +99,7 @@ export function gatheredFor(registry: Registry, targets: readonly string[] | 'al
 /** Suggests a correction for a mistyped target or action. */
 function suggestion(registry: Registry, target: string, action: string): string {
   const all = registry.all();
-  const offered = new Set(all.flatMap(({ capabilities }) => capabilities.map(({ name }) => name)));
+  const offered = new Set(offeredNames(all));
   const targets = new Set([...offered, ...all.flatMap(({ agent_id: id, pools = [] }) => [id, ...pools])]);
   const isKnown = target === 'any' || targets.has(target);
   const near = isKnown ? (offered.has(action) ? [] : similarNames(action, offered)) : similarNames(target, targets);

@@ -1,9 +1,10 @@
 // The requests that a caller sends to one agent in the same tick share a message. Only an agent that has announced it
 // receives such a pack, which is a JSON array of pairs: the headers of a request, and the request.
+
 import { Packer } from '../../../base/bus/packer.js';
 import type { Bus, IncomingMessage, OutgoingMessage, TransientMessage } from '../../../base/bus/port.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
-import { isFields } from '../../../base/wire/values.js';
+import { isRecord } from '../../../base/is-record.js';
 import { MAX_PACKED } from './response-packs.js';
 
 /** The type of the AMQP message. Its id is that of its first request. */
@@ -28,7 +29,7 @@ export function requestPacker(bus: Pick<Bus, 'send'>, onPacked: (ids: readonly s
 
 /** The request in an item of a pack, and the message that it would have had alone. Throws INVALID_INPUT. */
 export function unpackRequest(item: unknown, pack: IncomingMessage): [body: unknown, message: IncomingMessage] {
-  if (!Array.isArray(item) || !isFields(item[0]))
+  if (!Array.isArray(item) || !isRecord(item[0]))
     throw InvalidInput('The pack of requests', 'each item must be a pair of headers and a request');
   // The readers of headers check their types, as they do for any program's message.
   return [item[1], { ...pack, headers: item[0] as IncomingMessage['headers'] }];

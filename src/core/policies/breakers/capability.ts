@@ -2,6 +2,7 @@
 // (docs/guides/breakers.md).
 
 import type { ErrorRecord } from '../../../base/errors/record.js';
+import { compact } from '../../../base/objects.js';
 import type { BreakerRules } from '../../../base/process/config.js';
 import type { Breakers, ProbeOptions } from './breakers.js';
 import type { BreakerLimits, BreakerRecord } from './contract.js';
@@ -118,7 +119,7 @@ function countNow(
 export function breakerRulesWith(base: BreakerRules, { ignore: _, ...limits }: BreakerLimits): BreakerRules {
   return {
     ...base,
-    ...(Object.fromEntries(Object.entries(limits).filter(([, limit]) => limit !== undefined)) as object),
+    ...(compact(limits) as object),
   };
 }
 

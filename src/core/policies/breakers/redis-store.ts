@@ -13,8 +13,8 @@ import {
   jsonForLua,
   loadReader,
   loadScript,
-  type Reply,
-  runScript,
+  type ScriptRunner,
+  scriptRunner,
 } from '../../../base/redis/script.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreKeys } from '../../catalog.js';
@@ -108,21 +108,15 @@ const REPORTS_PER_CALL = 100;
 
 /** Each method is atomic: one script. Rejects with STORE_UNAVAILABLE if the outcome is unknown. */
 export class BreakerStore {
-  readonly #redis: Redis;
   readonly #keys: CoreKeys;
-  readonly #now: (() => number) | undefined;
+  readonly #run: ScriptRunner<typeof scripts>;
   readonly #changes: Channels<BreakerChange>;
 
   /** @internal `subscriber` is a second connection, in subscribe mode. Tests set `now` to override the scripts' clock, in ms. */
   constructor(redis: Redis, subscriber: Redis, keys: CoreKeys, options: { readonly now?: () => number } = {}) {
-    this.#redis = redis;
     this.#changes = new Channels(subscriber, (text) => [JSON.parse(text)]);
     this.#keys = keys;
-    this.#now = options.now;
-  }
-
-  #run(name: keyof typeof scripts, args: readonly Argument[]): Promise<Reply> {
-    return runScript(this.#redis, scripts[name], [this.#keys.prefix, this.#now?.() ?? '', ...args]);
+    this.#run = scriptRunner(redis, scripts, keys.prefix, options.now);
   }
 
   /** Adds the counts to the fleet's windows and opens breakers accordingly. Returns one result per report, in order. */

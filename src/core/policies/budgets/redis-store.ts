@@ -1,5 +1,7 @@
 // The BudgetStore on Redis.
+
 import type { Redis } from 'ioredis';
+import { pairs } from '../../../base/redis/fields.js';
 import { type Argument, loadScript, runScript, type Script } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { type Clock, systemClock } from '../../../base/time/clock.js';
@@ -55,7 +57,7 @@ export class RedisBudgetStore implements BudgetStore {
     const id = tenantOfBudget(root) === undefined ? root : `${root} ${dayOf(at)}`;
     const reply = await runScript(this.#redis, script, [this.#keys.prefix, id, Number(this.#hasPostgres), ...args]);
     const [outcome, flat, record] = unlessArchived(reply) as [string, string[], string | null | undefined];
-    const fields = new Map(flat.flatMap((field, i) => (i % 2 === 0 ? [[field, flat[i + 1]!]] : [])));
+    const fields = new Map(pairs(flat));
     return [outcome, budgetOf(root, fields, record, at)];
   }
 

@@ -1,5 +1,7 @@
 // Pure rules of budgets: when one is spent, what fits, and what it asks for.
+
 import type { ErrorRecord } from '../../../base/errors/record.js';
+import { mapValues } from '../../../base/objects.js';
 import { type Amounts, type Budget, exact } from './contract.js';
 import { BudgetReserved, BudgetSpent } from './errors.js';
 import type { Fit, Offer, StoredBudget } from './store.js';
@@ -7,6 +9,10 @@ import { tenantBudget, tenantOfBudget } from './tenant.js';
 
 /** A unit may be called 'constructor'. */
 export const amountOf = (amounts: Amounts, unit: string): number => (Object.hasOwn(amounts, unit) ? amounts[unit]! : 0);
+
+/** Such as '3 of 5 usd', for each limit. */
+export const usageTexts = ({ limits, spent }: StoredBudget): string[] =>
+  Object.entries(limits).map(([unit, limit]) => `${amountOf(spent, unit)} of ${limit} ${unit}`);
 
 /** The units that are used up, or that have less than `wanted` left. */
 function shortUnits({ limits, spent }: StoredBudget, wanted: Amounts): string[] {
@@ -54,7 +60,7 @@ const COMPENSATION_FACTOR = 2;
 /** The budget as it applies to compensation, which no open or refused question stops. */
 export const forCompensation = (budget: StoredBudget): StoredBudget => ({
   ...budget,
-  limits: Object.fromEntries(Object.entries(budget.limits).map(([unit, limit]) => [unit, limit * COMPENSATION_FACTOR])),
+  limits: mapValues(budget.limits, (limit) => limit * COMPENSATION_FACTOR),
   asker: undefined,
   refused: undefined,
 });
@@ -70,7 +76,7 @@ export function fitOf(budget: StoredBudget, wanted: Amounts): Fit {
 
 /** The limits less the usage. Negative if a limit is exceeded. */
 export const leftOf = ({ limits, spent }: StoredBudget): Amounts =>
-  Object.fromEntries(Object.entries(limits).map(([unit, limit]) => [unit, exact(limit - amountOf(spent, unit))]));
+  mapValues(limits, (limit, unit) => exact(limit - amountOf(spent, unit)));
 
 /** For each unit: `most`, or what is left beside `held` if that is less, but at least `needed`. */
 export function withinBudget({ limits, spent }: StoredBudget, held: Amounts, needed: Amounts, most: Amounts): Amounts {
@@ -81,7 +87,7 @@ export function withinBudget({ limits, spent }: StoredBudget, held: Amounts, nee
     const steps = Math.floor((limits[unit]! - amountOf(spent, unit) - amountOf(held, unit)) / step) - 1;
     return Math.max(amountOf(needed, unit), Math.min(amount, exact(steps * step)));
   };
-  return Object.fromEntries(Object.entries(most).map(([unit, amount]) => [unit, within(unit, amount)]));
+  return mapValues(most, (amount, unit) => within(unit, amount));
 }
 
 export function spentError(root: string, budget: StoredBudget, wanted: Amounts = {}): Error {
@@ -215,8 +221,6 @@ function roundUp(amount: number, digits = 2): number {
 /** The JSON Schema of an approver's data: new limits, none of them below the current one. */
 export const raiseSchemaOf = ({ limits }: StoredBudget): object => ({
   type: 'object',
-  properties: Object.fromEntries(
-    Object.entries(limits).map(([unit, limit]) => [unit, { type: 'number', minimum: limit, maximum: MAX_LIMIT }]),
-  ),
+  properties: mapValues(limits, (limit) => ({ type: 'number', minimum: limit, maximum: MAX_LIMIT })),
   additionalProperties: false,
 });

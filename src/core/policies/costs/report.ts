@@ -1,8 +1,10 @@
 // Sums cost rows into the groups of a report. Every matching row is in exactly one group, in `rest` or in `omitted`, so
 // all groupings have the same total.
 
+import { mapValues } from '../../../base/objects.js';
 import type { LabelFilter } from '../../ledger/conditions.js';
 import type { Amounts } from '../budgets/contract.js';
+import { amountOf } from '../budgets/rules.js';
 import type { CostReport } from './contract.js';
 import { addAmounts, addEstimate, addSavings, type CostRow, EVERY_DIMENSION, STEP_LABEL, stepPath } from './rules.js';
 
@@ -106,12 +108,8 @@ export class CostSums {
   }
 }
 
-export const amountOf = (amounts: Amounts, unit: string): number => (Object.hasOwn(amounts, unit) ? amounts[unit]! : 0);
-
 export const reportedOf = (total: Amounts, estimated: Amounts): Amounts =>
-  Object.fromEntries(
-    Object.entries(total).map(([unit, sum]) => [unit, Number((sum - amountOf(estimated, unit)).toFixed(12))]),
-  );
+  mapValues(total, (sum, unit) => Number((sum - amountOf(estimated, unit)).toFixed(12)));
 
 /** The units in the order in which they rank groups and are shown: usd, then the others by name. */
 export const unitsOf = (amounts: Amounts): string[] =>

@@ -1,4 +1,5 @@
 // Pure rules of cost records: what a charge is, and how it becomes a row that Redis and PostgreSQL sum under.
+import { mapValues } from '../../../base/objects.js';
 import { type Amounts, exact } from '../budgets/contract.js';
 
 export const DAY_MS = 86_400_000;
@@ -86,7 +87,7 @@ export const estimateIn = ({ labels, at, used, model, innerStep, stepLabel }: Ch
  * order, so that a budget never has room that it loses again.
  */
 export function correctionsOf(report: Charge, { at, used, model, innerStep, stepLabel }: Estimate): Charge[] {
-  const negated = Object.fromEntries(Object.entries(used).map(([unit, amount]) => [unit, 0 - amount]));
+  const negated = mapValues(used, (amount) => 0 - amount);
   // Open, because the report may be repeated for as long as its estimate is known.
   const late = { ...report, id: `${report.id}/late`, isOpen: true };
   return [

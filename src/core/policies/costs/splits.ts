@@ -1,7 +1,9 @@
 // Combines the rows of a crowded day with its splits, which hold the values that the rows omit.
+
 import { createHash } from 'node:crypto';
 import { type Amounts, exact } from '../budgets/contract.js';
-import { amountOf, valueIn } from './report.js';
+import { amountOf } from '../budgets/rules.js';
+import { valueIn } from './report.js';
 import { type CostRow, SPLIT_BUCKETS } from './rules.js';
 import type { DayQuery } from './store.js';
 

@@ -1,8 +1,9 @@
 // Detects a budget that would never apply: its unit is misspelt, or is none that a model reports.
+
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { closest } from '../../../base/validation/closest.js';
 import type { Amounts } from '../budgets/contract.js';
-import { amountOf } from './report.js';
+import { amountOf } from '../budgets/rules.js';
 
 /** The units in which model calls are charged. */
 export const MODEL_UNITS: readonly string[] = ['usd', 'tokens'];

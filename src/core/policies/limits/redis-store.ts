@@ -4,8 +4,8 @@ import type { ChainableCommander, Redis } from 'ioredis';
 import { loadRange, type NameRange } from '../../../base/name-range.js';
 import { PRIORITY_CLASSES, type PriorityClass } from '../../../base/priority.js';
 import { serverTime } from '../../../base/redis/commands.js';
-import { readHash, type Values } from '../../../base/redis/fields.js';
-import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
+import { pairs, readHash, type Values } from '../../../base/redis/fields.js';
+import { loadScript, type Reply, type ScriptRunner, scriptRunner } from '../../../base/redis/script.js';
 import { storeError, withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
 import { readyTasks } from '../../queue/task/answers.js';
@@ -51,17 +51,15 @@ type Stored = Readonly<Record<string, string>>;
 export class LimitStore {
   readonly #redis: Redis;
   readonly #keys: CoreKeys;
+  readonly #run: ScriptRunner<typeof scripts>;
   readonly #now: TaskStoreOptions['now'];
 
   /** @internal */
   constructor(redis: Redis, keys: CoreKeys, options: TaskStoreOptions = {}) {
     this.#redis = redis;
     this.#keys = keys;
+    this.#run = scriptRunner(redis, scripts, keys.prefix, options.now, 0);
     this.#now = options.now;
-  }
-
-  #run(name: keyof typeof scripts, args: readonly Argument[]): Promise<Reply> {
-    return runScript(this.#redis, scripts[name], [this.#keys.prefix, this.#now?.() ?? '', 0, ...args]);
   }
 
   /** `key` may be a pattern. Running tasks continue. Managers admit the tasks that now fit by calling release(). */
@@ -214,7 +212,7 @@ export class LimitStore {
     for (const { priority, line } of lines)
       asked.zrange(this.#keys.turns(priority, line), 0, String(MAX_TENANTS_SHOWN - 1), 'WITHSCORES');
     const entries = ((await this.#exec(asked)) as string[][]).flatMap((turns, n) =>
-      turns.flatMap((tenant, i) => (i % 2 === 0 ? [{ ...lines[n]!, tenant, turn: Number(turns[i + 1]) }] : [])),
+      Array.from(pairs(turns), ([tenant, turn]) => ({ ...lines[n]!, tenant, turn: Number(turn) })),
     );
     const counted = this.#redis.pipeline();
     for (const { priority, line, tenant } of entries) counted.zcard(this.#keys.waiting(priority, line, tenant));

@@ -1,6 +1,6 @@
 // The ReleaseStore on Redis.
 import type { Redis } from 'ioredis';
-import { type Argument, loadReader, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
+import { loadReader, loadScript, type ScriptRunner, scriptRunner } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
 import { parseRelease, recordsOf } from './records.js';
@@ -24,14 +24,12 @@ const CHECKED_IN_COUNT = 20;
 export class RedisReleaseStore implements ReleaseStore {
   readonly #redis: Redis;
   readonly #keys: CoreKeys;
+  readonly #run: ScriptRunner<typeof scripts>;
 
   constructor(redis: Redis, keys: CoreKeys) {
     this.#redis = redis;
     this.#keys = keys;
-  }
-
-  #run(name: keyof typeof scripts, args: readonly Argument[]): Promise<Reply> {
-    return runScript(this.#redis, scripts[name], [this.#keys.prefix, '', ...args]);
+    this.#run = scriptRunner(redis, scripts, keys.prefix);
   }
 
   stored(): Promise<readonly StoredRelease[]> {

@@ -1,5 +1,5 @@
 // Decides which release gets the new work of a capability (docs/internals/adr/0027). routes.lua has the same rules.
-import type { AgentRecord } from '../../registry/contract.js';
+import { type AgentRecord, offers } from '../../registry/contract.js';
 import type { ReleaseRecord } from './store.js';
 
 export type Ranked = Pick<ReleaseRecord, 'name' | 'rank' | 'percent' | 'capabilities' | 'standsInFor'>;
@@ -83,7 +83,7 @@ export function takersOf(
   releases: readonly Ranked[],
 ): (Ranked | undefined)[] {
   return agents
-    .filter((agent) => isReady(agent) && agent.capabilities.some(({ name }) => name === capability))
+    .filter((agent) => isReady(agent) && offers(agent, capability))
     .map(releaseOf)
     .map((name) => (name === undefined ? undefined : rankedAs(releases, name, capability)))
     .filter((release) => release === undefined || takesNewWork(release, capability));

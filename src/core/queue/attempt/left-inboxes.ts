@@ -5,6 +5,7 @@ import { inBackground, listener, repeat, type Service } from '../../../base/asyn
 import type { Bus, Delivery, OutgoingMessage } from '../../../base/bus/port.js';
 import { exchangeName, inboxQueue } from '../../../base/bus/topology.js';
 import { fieldsOfBody } from '../../../base/json/body.js';
+import { compact } from '../../../base/objects.js';
 import type { CoreInstance } from '../../instance.js';
 import type { RegistryChange } from '../../registry/store.js';
 import { forwardedRequest } from '../replies/request.js';
@@ -105,7 +106,7 @@ export function copyOf({ message }: Pick<Delivery, 'message'>, exchange: string,
   const { body, headers, messageId, correlationId, replyTo, type, appId, contentType, contentEncoding, timestamp } =
     message;
   const properties = { messageId, correlationId, replyTo, type, appId, contentType, contentEncoding, timestamp };
-  const given = Object.fromEntries(Object.entries(properties).filter(([, value]) => value !== undefined));
+  const given = compact(properties);
   const request = forwardedRequest(message);
   return { exchange, routingKey, body, headers: request ? { ...headers, ...request } : headers, ...given };
 }

@@ -1,5 +1,7 @@
 // Reads the ids of dead letters from sorted sets in pages, ordered by time of death and then by id.
+
 import type { Redis } from 'ioredis';
+import { pairs } from '../../../base/redis/fields.js';
 import type { LetterRange } from './store.js';
 
 const MAX_IDS = 1000;
@@ -34,7 +36,7 @@ export async function* idPages(
     const readOne = (index: string) =>
       redis[isAscending ? 'zrangebyscore' : 'zrevrangebyscore'](index, from, to, 'WITHSCORES', 'LIMIT', 0, count);
     const entries = (await Promise.all(indexes.map(readOne))).flat();
-    const places = entries.flatMap((id, i): Place[] => (i % 2 === 0 ? [[Number(entries[i + 1]), id]] : []));
+    const places = Array.from(pairs(entries), ([id, score]): Place => [Number(score), id]);
     return places.sort((a, b) => (isAscending ? a[0] - b[0] : b[0] - a[0]));
   };
   // Fixed at the start, so that a reader does not follow new dead letters indefinitely.

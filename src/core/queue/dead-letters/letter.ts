@@ -2,7 +2,7 @@
 // from a process that quarantined an unreadable message, or from RabbitMQ itself, which gives little detail. The queued
 // copy and the indexer's copy yield the same dead letter, with the same id and time.
 
-import { createHash } from 'node:crypto';
+import { createHash, hash } from 'node:crypto';
 import type { HeaderValue, IncomingMessage, OutgoingMessage } from '../../../base/bus/port.js';
 import {
   deadLetterQueue,
@@ -17,6 +17,7 @@ import {
 import { errorMessage, errorRecord } from '../../../base/errors/record.js';
 import { compressionOf, decompressed, type EncodedMessage } from '../../../base/json/body.js';
 import { limitKey, NAME_PATTERN, RUN_PATTERN, splitTaskId, TASK_ID_PATTERN } from '../../../base/names.js';
+import { compact } from '../../../base/objects.js';
 import { PRIORITIES, toClass } from '../../../base/priority.js';
 import { subscriptionName } from '../../messaging/subscriptions/contract.js';
 import { type DecodedTask, decodeTask, MAX_EXAMINED, publishedAs } from '../deliver/read-message.js';
@@ -55,12 +56,12 @@ export function capabilityOf(routingKey: string | undefined): string | undefined
 }
 
 export function fingerprintOf(reason: string, error: Failure): string {
-  return createHash('sha256').update(fingerprintText(reason, error)).digest('hex').slice(0, 12);
+  return hash('sha256', fingerprintText(reason, error)).slice(0, 12);
 }
 
 /** Digest of a body, to compare versions of it. */
 export function digestOfBody(body: string | Buffer): string {
-  return createHash('sha256').update(body).digest('hex').slice(0, 16);
+  return hash('sha256', body).slice(0, 16);
 }
 
 /** Parses a message from the dead-letter queue `queue`. */
@@ -97,7 +98,7 @@ export function readLetter(received: IncomingMessage, queue: string): DeadLetter
     content_type: message.contentType,
   };
   return {
-    ...(Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== undefined)) as object),
+    ...(compact(optional) as object),
     ...of,
     capability: capabilityOf(key) ?? 'unknown',
     fingerprint: fingerprintOf(of.reason, of.error),

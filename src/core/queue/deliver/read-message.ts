@@ -7,6 +7,7 @@ import { retryPolicy } from '../../../base/async/retry.js';
 import { addressOf } from '../../../base/bus/names.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
 import { InvalidInput, Malformed, PayloadTooLarge } from '../../../base/errors/errors.js';
+import { isRecord } from '../../../base/is-record.js';
 import { decompressed, MAX_BODY_BYTES, parseMessageBody, readPlainBody } from '../../../base/json/body.js';
 import { salvageFields } from '../../../base/json/parse.js';
 import { limitKey, NAME_PATTERN, splitTaskId, TASK_ID_PATTERN } from '../../../base/names.js';
@@ -15,7 +16,6 @@ import { withAlternatives } from '../../../base/validation/alternatives.js';
 import { depthExceeds, MAX_DEPTH, validate } from '../../../base/validation/validate.js';
 import { RUN_ALIASES, TASK_ALIASES, translate } from '../../../base/wire/requests.js';
 import { PUBLISHED_ALTERNATIVES } from '../../../base/wire/task-alternatives.js';
-import { isFields } from '../../../base/wire/values.js';
 import { rootOfBlob } from '../../data/blobs/contract.js';
 import {
   constraints,
@@ -127,7 +127,7 @@ function decodeBody(message: IncomingMessage, limits: Limits): Omit<DecodedTask,
 export function publishedAs(received: IncomingMessage): { readonly id: string; readonly tenant?: string } | undefined {
   const message = decompressed(received, MAX_EXAMINED);
   const { data, event } = unwrappedOrSalvaged(message);
-  const fields = isFields(data) ? data : {};
+  const fields = isRecord(data) ? data : {};
   const ofEvent = event && (TASK_ID_PATTERN.test(event.id) ? event.id : idOf(event));
   const candidates = message.appId === 'muster' ? [message.messageId] : [fields.id, ofEvent, message.messageId];
   const id = candidates.map(text).find((candidate) => matches(TASK_ID_PATTERN, candidate));
@@ -213,7 +213,7 @@ const matches = (pattern: RegExp, value: unknown): boolean => typeof value === '
 
 /** Whether a task has only the most common fields, in a form that the schema accepts unchanged. */
 function isUsualTask(data: unknown): data is PublishedTask {
-  if (!isFields(data)) return false;
+  if (!isRecord(data)) return false;
   for (const name in data)
     if (name !== 'id' && name !== 'capability' && name !== 'priority' && name !== 'parameters') return false;
   return (
@@ -230,7 +230,7 @@ export function readForeignTask(data: unknown): PublishedTask {
   const misnamed = misnamedIn(data, FIELDS, TASK_SYNONYMS);
   if (misnamed !== undefined) throw InvalidInput('The task message', misnamed);
   const limits = (data as { limits?: unknown } | null)?.limits;
-  if (Array.isArray(limits) && limits.some(isFields))
+  if (Array.isArray(limits) && limits.some(isRecord))
     throw InvalidInput('The task message', "limits: use 'key=weight', such as 'openai=1200', instead of an object");
   const task = validate(foreignTask, translateTask(data), 'The task message');
   if (task.defaults !== undefined) throw InvalidInput('The task message', "Muster sets 'defaults'; omit it");

@@ -3,9 +3,9 @@
 import { z } from 'zod';
 import { adviceFields } from '../../../base/errors/reported-advice.js';
 import { errorRecord } from '../../../base/errors/schema.js';
+import { isRecord } from '../../../base/is-record.js';
 import { json } from '../../../base/json/value.js';
 import { agentName, runId, taskId } from '../../../base/names.js';
-import { isFields } from '../../../base/wire/values.js';
 import { agentCard } from '../../registry/contract.js';
 import { taskMessage, traceExtras } from '../contract.js';
 
@@ -45,7 +45,7 @@ export const startRequest = z.looseObject({ type: z.literal('task.started'), age
 export type StartRequest = z.infer<typeof startRequest>;
 
 export const isStartRequest = (body: { readonly [field: string]: unknown }): body is StartRequest =>
-  body.type === 'task.started' && isFields(body.delivery) && (body.task_id == null || 'nonce' in body.delivery);
+  body.type === 'task.started' && isRecord(body.delivery) && (body.task_id == null || 'nonce' in body.delivery);
 
 /** The attempt that an agent may run. */
 const acceptedTask = z.looseObject({

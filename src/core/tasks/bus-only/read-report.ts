@@ -3,11 +3,12 @@
 import type { IncomingMessage } from '../../../base/bus/port.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
+import { isRecord } from '../../../base/is-record.js';
 import { decompressed, MAX_BODY_BYTES } from '../../../base/json/body.js';
 import { salvageFields } from '../../../base/json/parse.js';
 import { validate } from '../../../base/validation/validate.js';
 import { REPORT_ALIASES, translate } from '../../../base/wire/requests.js';
-import { type Fields, isFields } from '../../../base/wire/values.js';
+import type { Fields } from '../../../base/wire/values.js';
 import { misnamedIn, parseBody } from '../../queue/deliver/read-message.js';
 import { isStartRequest, type Report, report as reportSchema, type StartRequest, startRequest } from './contract.js';
 import { type UnaskedStart, unaskedStart } from './release-0.6/unasked-start.js';
@@ -22,7 +23,7 @@ const SYNONYMS = {
 /** Throws MALFORMED or INVALID_INPUT. */
 export function readReport(message: IncomingMessage): Report | StartRequest | UnaskedStart {
   const body = parseBody(message);
-  if (!isFields(body)) return validate(reportSchema, body, 'The report');
+  if (!isRecord(body)) return validate(reportSchema, body, 'The report');
   // The type may be in the AMQP property only.
   const type = body.type ?? message.type;
   const typed: Fields = { ...body, type };

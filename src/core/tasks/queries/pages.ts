@@ -2,6 +2,7 @@
 
 import type { Redis } from 'ioredis';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
+import { pairs } from '../../../base/redis/fields.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
 import type { CoreKeys } from '../../catalog.js';
 import { EPOCH } from '../../queue/task/keys.js';
@@ -184,7 +185,7 @@ async function* indexPages(
   for (let size = PAGE; ;) {
     const max = last?.at ?? from?.at ?? until ?? '+inf';
     const found = await redis.zrevrangebyscore(index, max, since ?? '-inf', 'WITHSCORES', 'LIMIT', 0, size);
-    const places = found.flatMap((run, i) => (i % 2 === 0 ? [{ run, at: found[i + 1]! }] : []));
+    const places = Array.from(pairs(found), ([run, at]) => ({ run, at }));
     const isLeft = (place: RunCursor): boolean =>
       (from === undefined || !isNewer(place, from)) && (last === undefined || isNewer(last, place));
     yield places.filter(isLeft);

@@ -1,9 +1,11 @@
 // Reads tasks in bulk, with or without their potentially large bodies and outcomes.
+
 import type { ChainableCommander, Redis } from 'ioredis';
 import { inBatches } from '../../../base/in-batches.js';
 import { PRIORITY_CLASSES } from '../../../base/priority.js';
 import { readHash, type Values } from '../../../base/redis/fields.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
+import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
 import { TASK } from '../../policies/keys.js';
 import type { RunningAttempt } from '../../queue/attempt/store.js';
@@ -120,6 +122,21 @@ export async function replies(pipeline: ChainableCommander): Promise<unknown[]> 
     if (error !== null) throw error;
     return reply;
   });
+}
+
+/** Reads the hash of each id. Leaves out those that were deleted since the ids were listed. */
+export async function readExisting<T>(
+  redis: Redis,
+  ids: readonly string[],
+  keyOf: (id: string) => string,
+  read: (id: string, hash: Record<string, string>) => T,
+  what: string,
+): Promise<T[]> {
+  if (ids.length === 0) return [];
+  const pipeline = redis.pipeline();
+  for (const id of ids) pipeline.hgetall(keyOf(id));
+  const hashes = (await withStoreErrors(() => replies(pipeline), what)) as Record<string, string>[];
+  return hashes.flatMap((hash, i) => (Object.keys(hash).length === 0 ? [] : [read(ids[i]!, hash)]));
 }
 
 export type FieldName = keyof typeof TASK;

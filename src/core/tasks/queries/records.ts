@@ -10,7 +10,7 @@ import { readTags } from '../../policies/routing/names.js';
 import type { RunningAttempt } from '../../queue/attempt/store.js';
 import { isConfirmed } from '../../queue/deliver/rules/outbox.js';
 import { pathOf, rootOfTask } from '../../queue/task/lineage.js';
-import type { PastAttemptTimes, RunCursor, TreeTask, TreeTaskDetails } from '../../queue/task/lookup.js';
+import type { PastAttemptTimes, RunCursor, StoredHandoff, TreeTask, TreeTaskDetails } from '../../queue/task/lookup.js';
 import { levelOfTask } from '../../queue/task/rules/level.js';
 import { patternNameOf } from '../../queue/task/rules/of-pattern.js';
 import { splitLines } from '../../queue/task/rules/tool-errors.js';
@@ -389,4 +389,15 @@ export function toOverdue(
     deadlineAt: deadline_at,
     body: body ?? '{}',
   };
+}
+
+/** The handoffs in a task's hash of handoffs, oldest first. */
+export function toHandoffs(stored: Readonly<Record<string, string>>): StoredHandoff[] {
+  const numbers = Object.keys(stored).filter((name) => !name.endsWith(':answer'));
+  return numbers
+    .sort((a, b) => Number(a) - Number(b))
+    .map((number) => {
+      const answer = stored[`${number}:answer`];
+      return { request: stored[number]!, ...(answer === undefined ? {} : { answer }) };
+    });
 }

@@ -15,7 +15,7 @@ import { LOCKS_PLACE } from '../../policies/limits/uses.js';
 import { isConfirmed } from '../../queue/deliver/rules/outbox.js';
 import type { TaskConnection } from '../../queue/task/connection.js';
 import { EPOCH } from '../../queue/task/keys.js';
-import { MAX_LINKS, type RunCursor, type StoredHandoff, type TaskCursor } from '../../queue/task/lookup.js';
+import { MAX_LINKS, type RunCursor, type TaskCursor } from '../../queue/task/lookup.js';
 import { RUN_PATTERN } from '../../queue/task/rules/of-pattern.js';
 import { splitLines } from '../../queue/task/rules/tool-errors.js';
 import type { Expiring, Overdue } from '../../queue/timers/store.js';
@@ -37,6 +37,7 @@ import {
   searchedStrings,
   sharedTenant,
   toDependency,
+  toHandoffs,
   toOverdue,
   toPastAttempt,
   toRun,
@@ -329,16 +330,7 @@ export function taskQueries(connection: TaskConnection) {
 
     handoffs(id) {
       return query('handoffs', async () => {
-        const read = async (): Promise<StoredHandoff[]> => {
-          const stored = await redis.hgetall(keys.handoffs(id));
-          const numbers = Object.keys(stored).filter((name) => !name.endsWith(':answer'));
-          return numbers
-            .sort((a, b) => Number(a) - Number(b))
-            .map((number) => {
-              const answer = stored[`${number}:answer`];
-              return { request: stored[number]!, ...(answer === undefined ? {} : { answer }) };
-            });
-        };
+        const read = async () => toHandoffs(await redis.hgetall(keys.handoffs(id)));
         const found = await read();
         if (found.every(({ answer }) => answer !== undefined)) return found;
         // The same conditions as in answer-handoff.lua.

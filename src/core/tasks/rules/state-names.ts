@@ -1,4 +1,5 @@
 // The names under which the CLI and the dashboard show task states. JSON and the API use the states themselves.
+import { addCount } from '../../../base/counts.js';
 import type { TaskState } from '../contract.js';
 
 const NAMES: Readonly<Record<TaskState, string>> = {
@@ -27,6 +28,6 @@ export const statesNamed = (word: string): TaskState[] =>
 /** Adds up the counts of states that have the same name. */
 export function countsByName(counts: Iterable<readonly [state: string, count: number]>): [string, number][] {
   const sums = new Map<string, number>();
-  for (const [state, count] of counts) sums.set(stateName(state), (sums.get(stateName(state)) ?? 0) + count);
+  for (const [state, count] of counts) addCount(sums, stateName(state), count);
   return [...sums];
 }

@@ -7,7 +7,7 @@ import { PRIORITIES, type PriorityClass } from '../../../base/priority.js';
 import type { CoreInstance } from '../../instance.js';
 import { type Backlog, isReady, tasksIn } from '../../policies/backlog/groups.js';
 import { readBacklog } from '../../policies/backlog/store.js';
-import type { PauseRecord } from '../../registry/contract.js';
+import { offers, type PauseRecord } from '../../registry/contract.js';
 import type { Pause } from '../../registry/store.js';
 
 export interface QueueClass {
@@ -96,5 +96,5 @@ export async function setPaused(
   if (paused) instance.emitter.emit('queue.paused', { capability, ...why });
   else instance.emitter.emit('queue.resumed', { capability });
   if (!paused) await instance.taskCommands.releaseDue();
-  return (await agents.all()).filter((agent) => agent.capabilities.some(({ name }) => name === capability)).length;
+  return (await agents.all()).filter((agent) => offers(agent, capability)).length;
 }

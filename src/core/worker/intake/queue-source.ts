@@ -12,6 +12,7 @@ import { type FailureEmitter, reportFailure } from '../../../base/async/service.
 import { waitForAll } from '../../../base/async/wait-for-all.js';
 import type { Delivery } from '../../../base/bus/port.js';
 import { INBOX_READ_AHEAD } from '../../../base/bus/topology.js';
+import { addCount } from '../../../base/counts.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
 import type { Batch } from '../../queue/deliver/task-queues.js';
@@ -247,7 +248,7 @@ export class QueueSource {
       if (isUncertain[priority]) return { counts, blockedBy: priority };
       const queue = this.#nextInTurn(priority, hasMore);
       if (queue === undefined) break;
-      counts.set(queue, (counts.get(queue) ?? 0) + 1);
+      addCount(counts, queue);
       if (--left === 0) break;
     }
     return { counts };

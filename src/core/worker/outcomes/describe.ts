@@ -1,5 +1,7 @@
 // Presents recent outcomes to a language model.
+
 import { clip } from '../../../base/clip.js';
+import { unicodeEscape } from '../../../base/json/text.js';
 import type { RecentOutcome } from './contract.js';
 
 const MAX_CHARS = 12_000;
@@ -23,8 +25,4 @@ export function describeOutcomes(outcomes: readonly RecentOutcome[]): string {
 }
 
 /** No text can end its line or the block. */
-const asLine = (value: unknown): string =>
-  JSON.stringify(value).replace(
-    /[<\u0085\u2028\u2029]/g,
-    (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
+const asLine = (value: unknown): string => JSON.stringify(value).replace(/[<\u0085\u2028\u2029]/g, unicodeEscape);

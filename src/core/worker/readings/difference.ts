@@ -1,5 +1,6 @@
 // Describes the result of a schema by how it differs from the stored value, and rebuilds it from that description.
 
+import { mapValues } from '../../../base/objects.js';
 import { decodeValue, encodeValue } from '../../workflows/engine/values.js';
 import type { Difference } from '../../workflows/histories/reading.js';
 
@@ -28,7 +29,7 @@ export function copyOf(stored: unknown): unknown {
   const kind = kindOf(stored);
   if (kind === 'Date') return new Date(Number(stored));
   if (kind !== 'Object') return stored;
-  return Object.fromEntries(Object.entries(stored as Fields).map(([name, field]) => [name, copyOf(field)]));
+  return mapValues(stored as Fields, (field) => copyOf(field));
 }
 
 /** undefined: they are equal. */

@@ -4,6 +4,7 @@
 import { afterMicrotasks } from '../../../base/async/event-loop.js';
 import { reportFailure } from '../../../base/async/service.js';
 import { BEGUN } from '../../queue/task/rules/reserved-keys.js';
+import { offers } from '../../registry/contract.js';
 import type { Host } from './host.js';
 import type { Step } from './step.js';
 
@@ -29,7 +30,7 @@ async function mustHandOver({ id, stop, agent, capability, message, client }: Ho
         !other.draining &&
         (release === undefined || other.release === release) &&
         (message.requires ?? []).every((tag) => other.tags.includes(tag)) &&
-        other.capabilities.some(({ name }) => name === capability),
+        offers(other, capability),
     );
   } catch (error) {
     reportFailure(emitter, 'find an agent to hand over to', error);

@@ -3,6 +3,7 @@
 
 import { onAbort } from '../../../base/async/on-abort.js';
 import { inBackground } from '../../../base/async/service.js';
+import { addCount } from '../../../base/counts.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { partitionOf } from '../../../base/partitions.js';
@@ -129,7 +130,7 @@ export class Registrar {
   async #subscribeToVote(id: string): Promise<Cancel> {
     const { host, view, poke } = this.#deps;
     const votes = this.#votes;
-    votes.set(id, (votes.get(id) ?? 0) + 1);
+    addCount(votes, id);
     const onEnded = (ended: string): void => (votes.has(ended) ? poke() : undefined);
     this.#voteNotices ??= view.call(() => host.client.instance.modules.votes.onEnded(onEnded));
     const unsubscribe = await this.#voteNotices;

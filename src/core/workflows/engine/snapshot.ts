@@ -1,5 +1,7 @@
 // Copies the arguments of a step, which the code may change before the step has begun.
+
 import { types } from 'node:util';
+import { mapValues } from '../../../base/objects.js';
 
 /** Copies arrays, plain objects and dates. Other values are left to submit(), which converts or refuses them. */
 export function snapshotOf(value: unknown, ancestors: readonly object[] = []): unknown {
@@ -9,5 +11,5 @@ export function snapshotOf(value: unknown, ancestors: readonly object[] = []): u
   if (Array.isArray(value)) return value.map((item) => snapshotOf(item, within));
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return value;
-  return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, snapshotOf(item, within)]));
+  return mapValues(value, (item) => snapshotOf(item, within));
 }

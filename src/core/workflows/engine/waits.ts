@@ -1,4 +1,5 @@
 // Builds the waiting steps from the arguments of `flow` and `context`, and checks these arguments.
+
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { agentOf } from '../../../base/instances.js';
@@ -6,6 +7,7 @@ import { dateRestorer } from '../../../base/json/dates.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { publishedSchema } from '../../../base/json/published-schema.js';
 import { compileSchema } from '../../../base/json/schema.js';
+import { tryParse } from '../../../base/json/text.js';
 import { show } from '../../../base/names.js';
 import { redactPayload, redactText } from '../../../base/telemetry/redact.js';
 import { checkOptions } from '../../../base/validation/options.js';
@@ -118,17 +120,9 @@ function redactQuestion(question: string): string {
   if (redacted === question) return question;
   const [from, to] = [question.search(/[{[]/), Math.max(question.lastIndexOf('}'), question.lastIndexOf(']')) + 1];
   const json = question.slice(from, to);
-  const value = from < 0 ? undefined : parsedJson(json);
+  const value = from < 0 ? undefined : tryParse(json);
   if (value === undefined || JSON.stringify(value) !== json) return redacted;
   return redactText(question.slice(0, from) + JSON.stringify(redactPayload(value)) + question.slice(to));
-}
-
-function parsedJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }
 
 /** Redacts and truncates a question without splitting a surrogate pair. */

@@ -1,6 +1,8 @@
 // Hides the secrets in a record for a viewer. It keeps what a replay needs to follow the history, such as the names of steps
 // and locks, even if a name resembles a secret. Every other field is redacted as in the viewer's other responses.
+
 import { nextTurn } from '../../../base/async/event-loop.js';
+import { mapValues } from '../../../base/objects.js';
 import { REDACTED, redactLabels, redactPayload, redactText } from '../../../base/telemetry/redact.js';
 import type { EncodedValue, Entry } from './history.js';
 import type { ExportedWorkflow, WorkflowRecord } from './record.js';
@@ -72,6 +74,3 @@ function withFittingTypes(value: EncodedValue): EncodedValue {
     ? value
     : { ...value, types: value.types.filter(([path]) => isIntact(value.output, path)) };
 }
-
-const mapValues = (fields: Fields, map: (value: unknown, name: string) => unknown): Fields =>
-  Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, map(value, name)]));

@@ -8,10 +8,18 @@ import { writeAll } from '../../../base/redis/commands.js';
 import { readHash, recordOf } from '../../../base/redis/fields.js';
 import { batchedOn } from '../../../base/redis/in-process.js';
 import { scanHash, scanMembers } from '../../../base/redis/scan-members.js';
-import { type Argument, counted, jsonForLua, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
+import {
+  type Argument,
+  counted,
+  jsonForLua,
+  loadScript,
+  type Reply,
+  type ScriptRunner,
+  scriptRunner,
+} from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
-import { replies } from '../../tasks/queries/reading.js';
+import { readExisting } from '../../tasks/queries/reading.js';
 import type { StateData, Status } from './contract.js';
 import { WORKFLOW } from './keys.js';
 import {
@@ -50,18 +58,14 @@ export class RedisWorkflowStore implements WorkflowStore {
   readonly #find: (id: string) => Promise<StoredWorkflow | undefined>;
   readonly #redis: Redis;
   readonly #keys: CoreKeys;
-  readonly #options: WorkflowStoreOptions;
+  readonly #run: ScriptRunner<typeof scripts>;
 
   constructor(redis: Redis, keys: CoreKeys, options: WorkflowStoreOptions = {}) {
     this.#redis = redis;
     this.#keys = keys;
-    this.#options = options;
+    this.#run = scriptRunner(redis, scripts, keys.prefix, options.now);
     this.#write = batchedOn(redis, BATCH, (changes) => this.#run('write', counted(changes)) as Promise<Reply[]>);
     this.#find = batchedOn(redis, FIND_BATCH, (ids) => this.#findEach(ids), Number.POSITIVE_INFINITY);
-  }
-
-  #run(name: keyof typeof scripts, args: readonly Argument[]): Promise<Reply> {
-    return runScript(this.#redis, scripts[name], [this.#keys.prefix, this.#options.now?.() ?? '', ...args]);
   }
 
   async write(id: string, change: Change): Promise<Written> {
@@ -180,13 +184,8 @@ export class RedisWorkflowStore implements WorkflowStore {
     await this.#run('delete', [id, startedAt ?? '']);
   }
 
-  async #load(ids: readonly string[]): Promise<StoredWorkflow[]> {
-    if (ids.length === 0) return [];
-    const pipeline = this.#redis.pipeline();
-    for (const id of ids) pipeline.hgetall(this.#keys.workflow(id));
-    const hashes = (await this.#query(() => replies(pipeline))) as Record<string, string>[];
-    // A workflow may have been deleted between the two reads.
-    return hashes.flatMap((hash, i) => (Object.keys(hash).length === 0 ? [] : [toWorkflow(ids[i]!, hash)]));
+  #load(ids: readonly string[]): Promise<StoredWorkflow[]> {
+    return readExisting(this.#redis, ids, this.#keys.workflow, toWorkflow, 'workflows');
   }
 
   #query<T>(command: () => Promise<T>): Promise<T> {

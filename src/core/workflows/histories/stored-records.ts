@@ -7,6 +7,7 @@
 import { mapBounded } from '../../../base/async/map-bounded.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
+import { compact } from '../../../base/objects.js';
 import { overlay } from '../../../base/overlay.js';
 import { type Config, loadConfig } from '../../../base/process/config.js';
 import { isoTime } from '../../../base/time/clock.js';
@@ -278,7 +279,7 @@ async function recordOf(blobs: () => Blobs, draft: Draft): Promise<WorkflowRecor
   return {
     ...head,
     input: task.parameters ?? {},
-    ...Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== undefined)),
+    ...compact<object>(optional),
     state: stored.state,
     doing: stored.doing,
     entries,

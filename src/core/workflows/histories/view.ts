@@ -1,5 +1,6 @@
 // Workflows and their timelines as users see them.
 
+import { compact } from '../../../base/objects.js';
 import { redactError } from '../../../base/telemetry/redact.js';
 import { isoTime } from '../../../base/time/clock.js';
 import type { Values } from '../../data/values/values.js';
@@ -200,8 +201,8 @@ export function viewStep({ number, at, text }: StoredEntry): WorkflowStep | unde
         question: questionOf(asked),
         risk: asked?.risk,
       };
-      const given = Object.entries({ ...fields, decision, duration_ms: ms }).filter(([, value]) => value !== undefined);
-      return { number, kind, at: isoTime(entry.at ?? at), name, ...Object.fromEntries(given) };
+      const given = compact<object>({ ...fields, decision, duration_ms: ms });
+      return { number, kind, at: isoTime(entry.at ?? at), name, ...given };
     }
   }
 }

@@ -1,7 +1,7 @@
 // The store of recent mismatches and missing versions.
 import type { Redis } from 'ioredis';
 import { writeAll } from '../../../base/redis/commands.js';
-import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
+import { loadScript, type ScriptRunner, scriptRunner } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
 import type { WorkflowStoreOptions } from '../histories/redis-store.js';
@@ -24,17 +24,13 @@ type Row = [type: string, count: number, id: string, at: string, behind: string 
 export class MismatchStore {
   readonly #redis: Redis;
   readonly #keys: CoreKeys;
-  readonly #options: WorkflowStoreOptions;
+  readonly #run: ScriptRunner<typeof scripts>;
 
   /** @internal */
   constructor(redis: Redis, keys: CoreKeys, options: WorkflowStoreOptions = {}) {
     this.#redis = redis;
     this.#keys = keys;
-    this.#options = options;
-  }
-
-  #run(name: keyof typeof scripts, args: readonly Argument[]): Promise<Reply> {
-    return runScript(this.#redis, scripts[name], [this.#keys.prefix, this.#options.now?.() ?? '', ...args]);
+    this.#run = scriptRunner(redis, scripts, keys.prefix, options.now);
   }
 
   /** A workflow counts once, and keeps its first step of each kind. */

@@ -1,5 +1,7 @@
 // Applies the chunks of the AI SDK's UI message stream to a message, as version 7 of its client does.
+
 import { isRecord } from '../../../base/is-record.js';
+import { compact } from '../../../base/objects.js';
 import { partialJson } from './partial-json.js';
 
 export interface UiChunk {
@@ -38,10 +40,6 @@ export const isToolPart = ({ type }: UiPart): boolean => type === 'dynamic-tool'
 
 export const toolNameOf = (part: UiPart): string =>
   part.type === 'dynamic-tool' ? String(part.toolName) : part.type.slice('tool-'.length);
-
-/** Without the fields that are undefined. */
-export const compact = <Fields extends object>(fields: Fields): Fields =>
-  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Fields;
 
 function merged(base: unknown, added: unknown): unknown {
   if (!isRecord(base) || !isRecord(added)) return added;

@@ -1,5 +1,6 @@
 // Withholds reasoning, tool results or the work of sub-agents from a page. The message stays valid input for a model.
-import { compact, type UiChunk, type UiPart } from './builder.js';
+import { compact } from '../../../base/objects.js';
+import type { UiChunk, UiPart } from './builder.js';
 import { isClosingText } from './closing.js';
 import type { Hidden } from './contract.js';
 

@@ -1,4 +1,5 @@
 // Reads the beginning of a JSON text, as a chat does with the input of a tool call that is still being written.
+import { tryParse } from '../../../base/json/text.js';
 
 /** A string, which may lack its end; a number or literal; or punctuation. */
 const TOKEN = /"((?:[^"\\]+|\\u[\da-fA-F]{4}|\\[^u])*)("|.*$)|[\w.+-]+|\S/gs;
@@ -23,9 +24,5 @@ export function partialJson(text: string): unknown {
       if (value !== undefined) [end, rest] = [index, value + closers];
     }
   }
-  try {
-    return JSON.parse(text.slice(0, end) + rest);
-  } catch {
-    return undefined;
-  }
+  return tryParse(text.slice(0, end) + rest);
 }

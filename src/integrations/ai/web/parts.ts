@@ -1,7 +1,7 @@
 // Converts between the chunks and the parts of a message of the AI SDK. Browsers import this file too.
+import { compact } from '../../../base/objects.js';
 import {
   APPROVAL_FIELDS,
-  compact,
   isToolPart,
   MessageBuilder,
   toolNameOf,

@@ -3,9 +3,10 @@
 // Invariant: a client that applies the output holds the content of exactly the chunks that were not discarded. The
 // protocol can only retract what follows the last step boundary (`reset-step`), so no part stays open across a boundary,
 // and discard() reports the resets that reach further back. After close(), the message is valid input for a model.
+import { compact } from '../../../base/objects.js';
 import type { EndEntry } from '../../../core/data/output/contract.js';
 import { GAP, omitted, TOO_LARGE } from '../../../core/data/output/markers.js';
-import { compact, toolNameOf, type UiChunk, type UiPart } from './builder.js';
+import { toolNameOf, type UiChunk, type UiPart } from './builder.js';
 import { CLOSING_TEXTS, closingChunks } from './closing.js';
 import { type Origin, Passages } from './passages.js';
 import { SubAgent } from './sub-agent.js';

@@ -3,9 +3,10 @@
 // Invariant: the new answer repeats no finished effect. A kept effect may depend on what a model said before it, so the
 // unstreamed responses before it are kept too. The tool calls of the answer itself are kept as its parts.
 
+import { addCount } from '../../../base/counts.js';
+import { compact } from '../../../base/objects.js';
 import type { Numbered, Progress, StepEntry } from '../../../core/adapter/history.js';
 import { loadedEntry, mayBeEffect, type RecordedCall, withInner, workOfTree } from '../../ai/history/tool-calls.js';
-import { compact } from '../../ai/web/builder.js';
 import type { ChatMessage, KeptCall, KeptStep, KeptWork, MadeCall, TurnState } from './contract.js';
 import type { ChatDeps } from './ports.js';
 
@@ -114,7 +115,7 @@ function merged<T extends MadeCall | KeptStep>(before: readonly T[] | undefined,
     const counts = new Map<string, number>();
     for (const item of items) {
       const key = keyOf(item);
-      counts.set(key, (counts.get(key) ?? 0) + 1);
+      addCount(counts, key);
       byKey.set(`${counts.get(key)} ${key}`, item);
     }
   }

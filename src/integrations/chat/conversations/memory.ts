@@ -3,6 +3,7 @@
 // Invariant: the history decides what became of each tool call. The answer holds only values that have passed the
 // application's stream, whose transforms may mask them. What only a model may see is in the turn's memory.
 
+import { compact } from '../../../base/objects.js';
 import { redactText } from '../../../base/telemetry/redact.js';
 import type { Progress } from '../../../core/adapter/history.js';
 import {
@@ -13,7 +14,7 @@ import {
   withInner,
 } from '../../ai/history/tool-calls.js';
 import { effectsText, toolFailureOf } from '../../ai/history/tool-failures.js';
-import { compact, isToolPart } from '../../ai/web/builder.js';
+import { isToolPart } from '../../ai/web/builder.js';
 import { CLOSING_TEXTS, isClosingText, isOpenCall } from '../../ai/web/closing.js';
 import type { ChatMessage, MessagePart, RunningTools, ToldCall, TurnMemory, TurnState } from './contract.js';
 import { keptWork } from './kept-work.js';

@@ -1,11 +1,12 @@
 // The versions of A2A that the server speaks. The library translates 0.3 to and from 1.0, which the handler implements.
+
 import { isV1JsonRpcMethod } from '@a2a-js/sdk/compat/v0_3';
 import { LegacyJsonRpcTransportHandler } from '@a2a-js/sdk/compat/v0_3/server';
 import { JsonRpcTransportError, VersionNotSupportedError } from '@a2a-js/sdk/errors';
 import { type A2ARequestHandler, JsonRpcTransportHandler, ServerCallContext } from '@a2a-js/sdk/server';
 import { z } from 'zod';
+import { isRecord } from '../../../base/is-record.js';
 import { validate } from '../../../base/validation/validate.js';
-import { isFields } from '../../../base/wire/values.js';
 import type { Call } from '../route.js';
 
 /** The preferred one first. */
@@ -87,7 +88,7 @@ async function* markingQuestions(events: AsyncIterable<{ readonly result?: unkno
   for await (const event of events) {
     const { result } = event;
     const isQuestion =
-      isFields(result) && result.kind === 'status-update' && Object(result.status).state === 'input-required';
+      isRecord(result) && result.kind === 'status-update' && Object(result.status).state === 'input-required';
     yield isQuestion ? { ...event, result: { ...result, final: true } } : event;
   }
 }

@@ -1,10 +1,12 @@
 // Converts the JSON Schemas of capabilities to forms that MCP clients and model providers accept. One schema that they
 // reject usually costs the caller every tool of the server. Input is still checked against the original schema.
+
 import type { Tool } from '@modelcontextprotocol/server';
+import { isRecord } from '../../../base/is-record.js';
 import { enforceable } from '../../../base/json/enforceable-schema.js';
 import { intendedAtTop } from '../../../base/json/intended-schema.js';
 import { isCheckable } from '../../../base/json/schema.js';
-import { isObject, mapKeyword, mapSchema, type Schema } from '../../../base/json/schema-keywords.js';
+import { mapKeyword, mapSchema, type Schema } from '../../../base/json/schema-keywords.js';
 
 type ObjectSchema = Tool['inputSchema'];
 
@@ -38,10 +40,10 @@ function portable(given: Schema, at: string): Schema {
     if (typeof part.$ref === 'string') schema.$ref = part.$ref.replace(/^#(?=$|\/(?!\$defs\/))/, at);
     // The official client accepts only an object as the schema of a property, and divides in floating point.
     if ('properties' in part)
-      schema.properties = mapKeyword('properties', part.properties, (one) => (isObject(one) ? one : {}));
+      schema.properties = mapKeyword('properties', part.properties, (one) => (isRecord(one) ? one : {}));
     if (!Number.isInteger(part.multipleOf)) delete schema.multipleOf;
     // OpenAI requires `items`.
-    if ([part.type].flat().includes('array') && !isObject(part.items)) schema.items = {};
+    if ([part.type].flat().includes('array') && !isRecord(part.items)) schema.items = {};
     return schema;
   });
 }

@@ -1,4 +1,5 @@
 // Serves one request to /mcp with a server of its own.
+
 import { Readable } from 'node:stream';
 import type { ReadableStream } from 'node:stream/web';
 import { createMcpHandler, McpServer, ProtocolError, ProtocolErrorCode } from '@modelcontextprotocol/server';
@@ -6,9 +7,9 @@ import { z } from 'zod';
 import { onAbort } from '../../../base/async/on-abort.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { Forbidden } from '../../../base/errors/http-errors.js';
+import { isRecord } from '../../../base/is-record.js';
 import { SSE_TYPE, UNBUFFERED } from '../../../base/net/sse.js';
 import { hasManyValues, MANY_VALUES } from '../../../base/validation/validate.js';
-import { isFields } from '../../../base/wire/values.js';
 import { isOriginAllowed } from '../cors.js';
 import { REQUEST_ENDED } from '../request-end.js';
 import type { Call, RouteResponse } from '../route.js';
@@ -31,7 +32,7 @@ export async function serveMcpRequest(
     throw Forbidden("'callMcp'", 'the request comes from a web page whose origin is not in MUSTER_API_CORS_ORIGINS');
   // The SDK validates everything but the arguments, and collects every problem.
   const { params } = call.body as { readonly params?: unknown };
-  const protocolPart = { ...body, params: isFields(params) ? { ...params, arguments: undefined } : params };
+  const protocolPart = { ...body, params: isRecord(params) ? { ...params, arguments: undefined } : params };
   if (hasManyValues(protocolPart))
     throw InvalidInput('The request', `it has more than ${MANY_VALUES} values outside the arguments of a tool`);
   const calls = new ToolCalls(call);

@@ -1,7 +1,9 @@
 // Prints command output. Results go to stdout, as text or with --json as one document (one per line for streams).
 // Notes, progress and errors go to stderr. Colours are used only on terminals.
+
 import { writeSync } from 'node:fs';
 import colors from 'picocolors';
+import { unicodeEscape } from '../../../base/json/text.js';
 import { redactPayload } from '../../../base/telemetry/redact.js';
 import { logsOnlyJson, statusLine } from '../../../base/telemetry/status-line.js';
 
@@ -137,8 +139,7 @@ export function printable(text: string, { isColorSupported } = { isColorSupporte
 
 /** Equivalent JSON that also escapes the control characters that JSON.stringify leaves as they are. */
 export function printableJson(value: unknown, indent?: number): string {
-  const escaped = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
-  return (JSON.stringify(value, undefined, indent) ?? 'null').replace(CONTROLS, escaped);
+  return (JSON.stringify(value, undefined, indent) ?? 'null').replace(CONTROLS, unicodeEscape);
 }
 
 const allowed = process.env.NO_COLOR === undefined || process.env.NO_COLOR === '';

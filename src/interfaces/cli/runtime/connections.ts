@@ -16,6 +16,7 @@ import { openPostgres, type Postgres } from '../../../base/postgres/client.js';
 import { type Config, loadConfig } from '../../../base/process/config.js';
 import { parseRedisUrl, redactUrl } from '../../../base/redis/address.js';
 import { keyPrefix, openRedis, type RedisOptions } from '../../../base/redis/client.js';
+import { serverTime } from '../../../base/redis/commands.js';
 import { connectError } from '../../../base/redis/store-errors.js';
 import { untraced } from '../../../base/telemetry/untraced.js';
 import { Blobs } from '../../../core/data/blobs/blobs.js';
@@ -84,10 +85,7 @@ export async function withStores<T>(work: (stores: StoreReader) => Promise<T>): 
         maxBytes: async () =>
           Math.max(config.MUSTER_MAX_PAYLOAD, (await blobs.available()) ? config.MUSTER_MAX_VALUE : 0),
       },
-      async now() {
-        const [seconds, micros] = await redis.time();
-        return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);
-      },
+      now: () => serverTime(redis),
       broker: () =>
         checkBroker(config.AMQP_URL).then(
           () => 'ready' as const,

@@ -1,4 +1,5 @@
 // An execution as a tree, with the sums of each subtree. Pure functions.
+import { addCount } from '../../../base/counts.js';
 import type { Amounts } from '../../../core/policies/budgets/contract.js';
 import type { ExecutionNode } from '../../../modules/views/executions/contract.js';
 
@@ -43,7 +44,7 @@ export function treeOf(nodes: readonly ExecutionNode[]): Tree {
 
 export function sum(costs: readonly Amounts[]): Amounts {
   const total = new Map<string, number>();
-  for (const cost of costs) for (const unit in cost) total.set(unit, (total.get(unit) ?? 0) + cost[unit]!);
+  for (const cost of costs) for (const unit in cost) addCount(total, unit, cost[unit]!);
   return Object.fromEntries(total);
 }
 

@@ -2,9 +2,10 @@
 //
 // Invariant: the value is exactly what the form displays. Each text is either converted without loss or has a problem,
 // and an empty field is omitted only if no default would take its place.
+import { isRecord } from '../../../base/is-record.js';
 import { intendedSchema } from '../../../base/json/intended-schema.js';
 import type { ReadJson } from '../../../base/json/parse.js';
-import { isObject, type Schema } from '../../../base/json/schema-keywords.js';
+import type { Schema } from '../../../base/json/schema-keywords.js';
 import { defaultsIn, type Shape, shapeOf, violationsOf } from './schema.js';
 import { anyIn, anyText, jsonIn, numberIn } from './values.js';
 
@@ -53,7 +54,7 @@ export function fieldsOf(published: unknown, given: unknown): readonly Field[] |
   const root = intendedSchema(Object(published));
   const { properties, required, default: whole = {} } = shapeOf(root, root).own;
   const start = given === undefined ? whole : given;
-  if (!isObject(properties) || Object.keys(properties).length === 0 || !isObject(start)) return undefined;
+  if (!isRecord(properties) || Object.keys(properties).length === 0 || !isRecord(start)) return undefined;
   const own = (object: Schema, name: string): unknown => (Object.hasOwn(object, name) ? object[name] : undefined);
   return [...new Set([...Object.keys(properties), ...Object.keys(start)])].map((name) =>
     fieldOf(name, shapeOf(root, own(properties, name)), [required].flat().includes(name), own(start, name)),

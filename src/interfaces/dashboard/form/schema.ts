@@ -1,7 +1,9 @@
 // What a form needs to know about a JSON Schema: the shape of a value, its violations and its defaults. Pure functions.
+
 import { type OutputUnit, Validator } from '@cfworker/json-schema';
+import { isRecord } from '../../../base/is-record.js';
 import { inCurrentDialect } from '../../../base/json/schema-dialect.js';
-import { isObject, mapSchema, type Schema } from '../../../base/json/schema-keywords.js';
+import { mapSchema, type Schema } from '../../../base/json/schema-keywords.js';
 
 export interface Shape {
   /** The keywords of the schema, with those that it refers to. */
@@ -19,7 +21,7 @@ const MAX_DEPTH = 8;
 const unescaped = (step: string): string => decodeURIComponent(step).replaceAll('~1', '/').replaceAll('~0', '~');
 
 export function shapeOf(root: Schema, given: unknown, depth = 0): Shape {
-  const { $ref, allOf, oneOf, anyOf = oneOf, ...own } = isObject(given) && depth < MAX_DEPTH ? given : ({} as Schema);
+  const { $ref, allOf, oneOf, anyOf = oneOf, ...own } = isRecord(given) && depth < MAX_DEPTH ? given : ({} as Schema);
   const inner = (schema: unknown): Shape => shapeOf(root, schema, depth + 1);
   if (typeof $ref === 'string' && $ref.startsWith('#')) {
     const steps = $ref.split('/').slice(1).map(unescaped);
@@ -53,7 +55,7 @@ export interface Default {
 export function defaultsIn(root: Schema, schema: unknown, value: unknown, path: readonly string[] = []): Default[] {
   const { properties, items } = shapeOf(root, schema).own;
   if (Array.isArray(value)) return value.flatMap((item, i) => defaultsIn(root, items, item, [...path, `${i}`]));
-  if (!isObject(value) || !isObject(properties)) return [];
+  if (!isRecord(value) || !isRecord(properties)) return [];
   return Object.entries(properties).flatMap(([name, property]) => {
     if (Object.hasOwn(value, name)) return defaultsIn(root, property, value[name], [...path, name]);
     const { default: added } = shapeOf(root, property).own;

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { retryPolicy } from '../../../base/async/retry.js';
 import { httpAdviceFields } from '../../../base/errors/reported-advice.js';
-import { innerErrors } from '../../../base/errors/schema.js';
+import { innerErrors, reportedError } from '../../../base/errors/schema.js';
 import { json } from '../../../base/json/value.js';
 import { name } from '../../../base/names.js';
 import { lockMode, lockName } from '../../../core/policies/locks/contract.js';
@@ -39,12 +39,7 @@ const stopping = z
 export type Stopping = z.output<typeof stopping>;
 
 const failure = z.strictObject({
-  error: z.strictObject({
-    code: z.string().min(1).max(64),
-    message: z.string().max(2000),
-    stack: z.string().max(4000).optional(),
-    ...innerErrors,
-  }),
+  error: reportedError.extend(innerErrors),
   data: json.optional().meta({ description: 'Returned with the error, so that the agent can rebuild its exception.' }),
   retryable: z.boolean().default(true),
   ...httpAdviceFields,

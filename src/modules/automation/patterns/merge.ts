@@ -1,6 +1,7 @@
 // Merges several results into one.
 
 import { isDeepStrictEqual } from 'node:util';
+import { addCount } from '../../../base/counts.js';
 import { isRecord } from '../../../base/is-record.js';
 import type { Merge } from './contract.js';
 
@@ -48,7 +49,7 @@ function combineField(values: readonly unknown[]): unknown {
 function majority(results: readonly unknown[]): unknown {
   const counts = new Map<string, number>();
   const keys = results.map(keyOf);
-  for (const key of keys) counts.set(key, (counts.get(key) ?? 0) + 1);
+  for (const key of keys) addCount(counts, key);
   return results.find((_, at) => counts.get(keys[at]!)! * 2 > results.length);
 }
 

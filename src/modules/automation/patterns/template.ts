@@ -2,6 +2,7 @@
 // and
 // ${steps.vote.decision == 'approved'}. Templates only read values, and never execute code. ${'$'} is a literal dollar
 // sign, so ${'$'}{HOME} yields the string ${HOME}.
+import { mapValues } from '../../../base/objects.js';
 import { TRUTH, type Truth } from './truth.js';
 
 /** The values that a template can read, by the first segment of its path. */
@@ -60,7 +61,7 @@ export function fill(value: unknown, scope: Scope, truth = TRUTH): unknown {
   }
   if (Array.isArray(value)) return value.map((item) => fill(item, scope, truth));
   if (typeof value !== 'object' || value === null) return value;
-  return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, fill(inner, scope, truth)]));
+  return mapValues(value, (inner) => fill(inner, scope, truth));
 }
 
 /**

@@ -1,5 +1,6 @@
 // Sums up the requests of a release, and judges a canary by them. Pure functions.
 
+import { mapValues } from '../../../base/objects.js';
 import { formatDuration } from '../../../base/time/duration.js';
 import type { Amounts } from '../../../core/policies/budgets/contract.js';
 import { addAmounts } from '../../../core/policies/costs/rules.js';
@@ -36,7 +37,7 @@ export function sideOf(requests: readonly Request[], costs: readonly Amounts[]):
     impaired: alive.filter(({ isImpaired }) => isImpaired).length,
     lost: requests.filter(({ isLost }) => isLost).length,
     ...(medianMs !== undefined && { median_ms: Math.round(medianMs) }),
-    cost: Object.fromEntries(Object.entries(total).map(([unit, sum]) => [unit, rounded(sum / costs.length, 6)])),
+    cost: mapValues(total, (sum) => rounded(sum / costs.length, 6)),
   };
 }
 

@@ -6,7 +6,7 @@ import { redactText } from '../../../base/telemetry/redact.js';
 import type { CoreInstance } from '../../../core/instance.js';
 import { isReady, releaseOf, standingOf } from '../../../core/policies/releases/rules.js';
 import type { OpenRun } from '../../../core/policies/releases/store.js';
-import type { AgentRecord } from '../../../core/registry/contract.js';
+import { type AgentRecord, offers } from '../../../core/registry/contract.js';
 import type { Task } from '../../../core/tasks/contract.js';
 import { versionOf } from '../../../core/workflows/histories/rules.js';
 import { schemaChecks } from '../../dead-letters/schema.js';
@@ -137,10 +137,7 @@ function targetOf(
   { capability, requires }: Pick<Candidate, 'capability' | 'requires'>,
 ): Refusal | { readonly to: string | undefined; readonly agents: readonly AgentRecord[] } {
   const fitting = agents.filter(
-    (agent) =>
-      isReady(agent) &&
-      agent.capabilities.some(({ name }) => name === capability) &&
-      requires.every((tag) => agent.tags.includes(tag)),
+    (agent) => isReady(agent) && offers(agent, capability) && requires.every((tag) => agent.tags.includes(tag)),
   );
   const to = named ?? standingOf(capability, fitting, records).current;
   if (to === from)

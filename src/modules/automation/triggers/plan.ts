@@ -5,6 +5,7 @@ import { isGarbled } from '../../../base/bus/codec.js';
 import { PROPERTIES } from '../../../base/bus/original.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { limitKey, show } from '../../../base/names.js';
+import { mapValues } from '../../../base/objects.js';
 import { closest } from '../../../base/validation/closest.js';
 import { validate } from '../../../base/validation/validate.js';
 import { tenantPassedOn } from '../../../core/messaging/events/topics.js';
@@ -182,8 +183,7 @@ export function workOf(trigger: EventTrigger, arrival: Arrival): Work {
   const scope = scopeOf(arrival);
   const task = withNames(given, (template, field) => nameOf(template, field, scope));
   const text = (template: string): string => textOf(fill(template, scope));
-  const texts = (templates: Readonly<Record<string, string>>) =>
-    Object.fromEntries(Object.entries(templates).map(([name, template]) => [name, text(template)]));
+  const texts = (templates: Readonly<Record<string, string>>) => mapValues(templates, (template) => text(template));
   if (send !== undefined) {
     if (Object.keys(times).length > 0)
       throw InvalidInput(
@@ -192,7 +192,7 @@ export function workOf(trigger: EventTrigger, arrival: Arrival): Work {
       );
     const { data = WHOLE_EVENT, labels, ...names } = send;
     const to = {
-      ...Object.fromEntries(Object.entries(names).map(([field, name]) => [field, nameOf(name, field, scope)])),
+      ...mapValues(names, (name, field) => nameOf(name, field, scope)),
       ...(labels && { labels: texts(labels) }),
       ...(task.tenant && { tenant: task.tenant }),
       data: fill(data, scope),

@@ -16,7 +16,7 @@ import { type Marked, marked } from '../../../core/policies/untrusted/marked.js'
 import type { Purge, Reviewed } from '../../../core/ports/retention/contract.js';
 import { type Owned, ownedBy } from '../../../core/queue/submit/tenant-names.js';
 import type { Untrusted } from '../../../core/queue/task/untrusted/contract.js';
-import { replies } from '../../../core/tasks/queries/reading.js';
+import { readExisting } from '../../../core/tasks/queries/reading.js';
 import type { ThreadState } from './contract.js';
 import { THREAD, type ThreadKeys } from './keys.js';
 import { IDLE_MS, MAX_BYTES, MAX_MESSAGES, matchesQuery } from './rules.js';
@@ -278,13 +278,8 @@ export class ThreadStore {
     return this.#sent.listen(this.#keys.messageChannel(who), ({ thread, number }) => listener(thread, number));
   }
 
-  async #load(ids: readonly string[]): Promise<StoredThread[]> {
-    if (ids.length === 0) return [];
-    const pipeline = this.#redis.pipeline();
-    for (const id of ids) pipeline.hgetall(this.#keys.thread(id));
-    const hashes = (await this.#query(() => replies(pipeline))) as Hash[];
-    // An empty hash: the thread was deleted between the two reads.
-    return hashes.flatMap((hash, i) => (Object.keys(hash).length === 0 ? [] : [toThread(ids[i]!, hash)]));
+  #load(ids: readonly string[]): Promise<StoredThread[]> {
+    return readExisting(this.#redis, ids, this.#keys.thread, toThread, 'threads');
   }
 
   #query<T>(command: () => Promise<T>): Promise<T> {

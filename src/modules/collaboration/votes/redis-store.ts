@@ -13,7 +13,7 @@ import type { Purge, Reviewed } from '../../../core/ports/retention/contract.js'
 import type { BallotSpec, Decision, Quorum } from '../../../core/ports/votes/contract.js';
 import { ownedBy } from '../../../core/queue/submit/tenant-names.js';
 import { strictest, type Untrusted } from '../../../core/queue/task/untrusted/contract.js';
-import { replies } from '../../../core/tasks/queries/reading.js';
+import { readExisting } from '../../../core/tasks/queries/reading.js';
 import { VOTE, type VoteKeys } from './keys.js';
 import type { Counts, Terms } from './rules.js';
 
@@ -192,13 +192,8 @@ export class VoteStore {
     return this.#notices.listen(this.#keys.voteChannel, listener);
   }
 
-  async #load(ids: readonly string[]): Promise<StoredVote[]> {
-    if (ids.length === 0) return [];
-    const pipeline = this.#redis.pipeline();
-    for (const id of ids) pipeline.hgetall(this.#keys.vote(id));
-    const hashes = (await this.#query(() => replies(pipeline))) as Hash[];
-    // An empty hash: the vote was deleted between the two reads.
-    return hashes.flatMap((hash, i) => (Object.keys(hash).length === 0 ? [] : [toVote(ids[i]!, hash)]));
+  #load(ids: readonly string[]): Promise<StoredVote[]> {
+    return readExisting(this.#redis, ids, this.#keys.vote, toVote, 'votes');
   }
 
   #query<T>(command: () => Promise<T>): Promise<T> {

@@ -3,7 +3,7 @@
 import type { Redis } from 'ioredis';
 import { readAll } from '../../../base/redis/commands.js';
 import { readHash, recordOf } from '../../../base/redis/fields.js';
-import { type Argument, loadScript, type Reply, runScript } from '../../../base/redis/script.js';
+import { loadScript, type ScriptRunner, scriptRunner } from '../../../base/redis/script.js';
 import type { BackgroundReplay } from './contract.js';
 import { REPLAY, type ReplayKeys } from './keys.js';
 
@@ -44,17 +44,15 @@ const scripts = { begin: script('begin'), take: script('take'), progress: script
 export class ReplayStore {
   readonly #redis: Redis;
   readonly #keys: ReplayKeys;
+  readonly #run: ScriptRunner<typeof scripts>;
   readonly #now: (() => number) | undefined;
 
   /** @internal `now` (tests only) replaces the Redis clock in the scripts, in ms. */
   constructor(redis: Redis, keys: ReplayKeys, { now }: { readonly now?: () => number } = {}) {
     this.#redis = redis;
     this.#keys = keys;
+    this.#run = scriptRunner(redis, scripts, keys.prefix, now);
     this.#now = now;
-  }
-
-  #run(name: keyof typeof scripts, args: readonly Argument[]): Promise<Reply> {
-    return runScript(this.#redis, scripts[name], [this.#keys.prefix, this.#now?.() ?? '', ...args]);
   }
 
   async begin({ id, request, by }: Pick<StoredReplay, 'id' | 'request' | 'by'>): Promise<void> {

@@ -1,7 +1,7 @@
 // The record of an archived tree. docs/reference/formats.md describes the format for other programs.
 
 import { NotSupported } from '../../../base/errors/errors.js';
-import type { Field, Values } from '../../../base/redis/fields.js';
+import { type Field, namesByStored, type Values } from '../../../base/redis/fields.js';
 import type { Channel } from '../../../core/data/output/store.js';
 import type { CoveredTask } from '../../../core/queue/graph/cancellation/store.js';
 
@@ -76,14 +76,10 @@ export interface TreeRecord {
 }
 
 type Fields = Readonly<Record<string, Field<unknown>>>;
-const renamings = new WeakMap<Fields, ReadonlyMap<string, string>>();
 
 /** Replaces the abbreviations under which Redis stores fields. A field of a later version keeps its abbreviation. */
 export function withNames(fields: Fields, stored: Hash): Hash {
-  const names = renamings.getOrInsertComputed(
-    fields,
-    () => new Map(Object.entries(fields).map(([name, field]) => [field.stored, name])),
-  );
+  const names = namesByStored(fields);
   const named: Record<string, string> = {};
   for (const field in stored) named[names.get(field) ?? field] = stored[field]!;
   return named;

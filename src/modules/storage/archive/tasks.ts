@@ -6,7 +6,7 @@ import type { StoredHandoff, TaskCursor } from '../../../core/queue/task/lookup.
 import type { TaskStore } from '../../../core/stores.js';
 import { isFinal, type Task, type TaskOutcome } from '../../../core/tasks/contract.js';
 import type { Observed } from '../../../core/tasks/effects/store.js';
-import { runOfOne, toPastAttempt } from '../../../core/tasks/queries/records.js';
+import { runOfOne, toHandoffs, toPastAttempt } from '../../../core/tasks/queries/records.js';
 import type { PageFilter, TaskCount, TaskPage } from '../../../core/tasks/queries/store.js';
 import { answerKeysIn, QUESTION } from '../../../core/tasks/rules/approvals.js';
 import type { ArchiveAccess } from './access.js';
@@ -270,13 +270,7 @@ function dependenciesOf({ id, after = [] }: TaskLine, tree: ArchivedTree): Answe
 }
 
 function handoffsOf({ handoffs = {} }: TaskLine): StoredHandoff[] {
-  const numbers = Object.keys(handoffs).filter((name) => !name.endsWith(':answer'));
-  return numbers
-    .sort((a, b) => Number(a) - Number(b))
-    .map((number) => {
-      const answer = handoffs[`${number}:answer`];
-      return { request: handoffs[number]!, ...(answer === undefined ? { isExpired: true } : { answer }) };
-    });
+  return toHandoffs(handoffs).map((one) => (one.answer === undefined ? { ...one, isExpired: true } : one));
 }
 
 function observedOf(task: TaskLine, keys: readonly string[] = [], now = 0): Observed {

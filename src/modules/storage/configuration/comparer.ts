@@ -68,7 +68,7 @@ export class Comparer {
       // With one turn at a time, revisions are committed in their order.
       await query('SELECT pg_advisory_xact_lock(hashtextextended($1, 0))', [`muster ${this.#table}`]);
       const turn = await this.#copy.beginTurn();
-      const { process, revisions: checked } = await this.#copy.checks(kinds);
+      const checked = await this.#copy.checks(kinds);
       const rows = await query<{ kind: Kind; latest: string | null; missed: string[] }>(
         `SELECT k.kind,
            (SELECT max(revision) FROM ${this.#table} c WHERE c.kind = k.kind) AS latest,
@@ -83,7 +83,7 @@ export class Comparer {
           for (let tries = 1; !(await this.#compareItems(work, kind, names)); tries++)
             if (tries === MAX_TRIES) throw lostData();
       // Before the commit: if that fails, the bases are ahead of PostgreSQL, and the items are saved again.
-      await this.#copy.endTurn(turn, process, latest);
+      await this.#copy.endTurn(turn, latest);
       return { revisions: work.revisions, hasRestored: work.hasRestored };
     });
   }

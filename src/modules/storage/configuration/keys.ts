@@ -5,7 +5,7 @@ import { key } from '../../../base/redis/keys.js';
 export const configurationKeys = {
   configurationChecks: key(
     'waiters:#configuration',
-    'hash; kind of configuration -> "<ms> <revision> <run_id>" of its last comparison with PostgreSQL; #turn -> the comparison in progress',
+    'hash; kind of configuration -> "<ms> <revision>" of its last comparison with PostgreSQL; #turn -> the comparison in progress',
   ),
   configurationBases: key(
     (kind: string) => `waiters:#configuration:${kind}`,

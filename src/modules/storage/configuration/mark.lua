@@ -5,7 +5,7 @@
 --   "begin change", key of the change
 --   "end change", key of the change, key of the bases, name -> µs | 0
 --   "begin turn", key of the checks, turn -> µs
---   "end turn", key of the checks, turn, then per kind: its name, "<revision> <run_id>" -> µs | 0
+--   "end turn", key of the checks, turn, then per kind: its name, its revision -> µs | 0
 
 -- @include base/redis/clock
 
@@ -26,8 +26,8 @@ else
   redis.call('HDEL', key, '#turn')
   local now = string.format('%.0f ', math.floor(now_us / 1000))
   for i = 5, #ARGV, 2 do
-    local kind, version = ARGV[i], ARGV[i + 1]
-    redis.call('HSET', key, kind, now .. version)
+    local kind, revision = ARGV[i], ARGV[i + 1]
+    redis.call('HSET', key, kind, now .. revision)
   end
 end
 return now_us

@@ -36,17 +36,10 @@ export class WorkingCopy {
     this.#keys = keys;
   }
 
-  /** For each kind, the revision up to which Redis has every save. `process`: its run_id, which release 0.2.0 compares. */
-  checks(kinds: readonly Kind[]): Promise<{ process: string; revisions: number[] }> {
-    const redis = this.#redis;
-    return withStoreErrors(async () => {
-      const [info, stored] = await Promise.all([
-        redis.info('server'),
-        redis.hmget(this.#keys.configurationChecks, ...kinds),
-      ]);
-      const revisions = stored.map((text) => Number(text?.split(' ')[1] ?? 0));
-      return { process: /^run_id:(\w+)/m.exec(info)?.[1] ?? '', revisions };
-    }, 'configuration');
+  /** For each kind, the revision up to which Redis has every save. */
+  async checks(kinds: readonly Kind[]): Promise<number[]> {
+    const read = () => this.#redis.hmget(this.#keys.configurationChecks, ...kinds);
+    return (await withStoreErrors(read, 'configuration')).map((text) => Number(text?.split(' ')[1] ?? 0));
   }
 
   /** The names that have a value or a base. */
@@ -83,9 +76,8 @@ export class WorkingCopy {
   }
 
   /** Records the check of each kind, with the revision that it reached. */
-  async endTurn(turn: Turn, process: string, revisions: ReadonlyMap<Kind, number>): Promise<void> {
-    const checks = [...revisions].flatMap(([kind, revision]) => [kind, `${revision} ${process}`]);
-    await this.#mark(['end turn', this.#keys.configurationChecks, turn.id, ...checks]);
+  async endTurn(turn: Turn, revisions: ReadonlyMap<Kind, number>): Promise<void> {
+    await this.#mark(['end turn', this.#keys.configurationChecks, turn.id, ...[...revisions].flat()]);
   }
 
   /** Resolves to the function that marks the item as changed, and resolves to the time of that in µs. */

@@ -1,11 +1,13 @@
 // The registry of a partitioned installation. Agents register and hold a lease in every partition, since the task
 // scripts need to know the live agents. Partition 0 serves queries about agents.
+
 import { waitForAll } from '../../../base/async/wait-for-all.js';
+import { addCount, sum } from '../../../base/counts.js';
 import { LimitsSpread } from '../../../base/partitions.js';
 import type { AgentCard, AgentRecord } from '../../../core/registry/contract.js';
 import type { AgentStore } from '../../../core/registry/store.js';
 import type { TaskStore } from '../../../core/stores.js';
-import { PartitionRouter, sum } from './router.js';
+import { PartitionRouter } from './router.js';
 
 export function joinAgentStores(
   stores: readonly AgentStore[],
@@ -44,8 +46,7 @@ export function joinAgentStores(
     async all() {
       const [agents, ...more] = await router.all((store) => store.all());
       const running = new Map<string, number>();
-      for (const { agent_id, in_flight } of more.flat())
-        running.set(agent_id, (running.get(agent_id) ?? 0) + in_flight);
+      for (const { agent_id, in_flight } of more.flat()) addCount(running, agent_id, in_flight);
       return agents!.map((agent) => withMore(agent, running.get(agent.agent_id) ?? 0));
     },
     async find(...args) {

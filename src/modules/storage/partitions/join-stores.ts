@@ -1,6 +1,7 @@
 // Combines the stores of all partitions. Task data lives in the task's partition, and everything else in partition 0.
 
 import type { Stores } from '../../../app/stores.js';
+import { sum } from '../../../base/counts.js';
 import { fractionOf } from '../../../base/redis/memory.js';
 import type { OutputStore } from '../../../core/data/output/store.js';
 import type { BudgetStore } from '../../../core/policies/budgets/store.js';
@@ -13,7 +14,7 @@ import type { OverviewStore } from '../../views/overview/store.js';
 import { joinAgentStores } from './agents.js';
 import { copyingGates } from './gates.js';
 import { joinReleaseStores } from './releases.js';
-import { addCounts, PartitionRouter, type Report, sum } from './router.js';
+import { addCounts, PartitionRouter, type Report } from './router.js';
 import { joinTaskStores } from './tasks.js';
 
 /** `partitions` is ordered by partition number. `report` is called when a partition becomes unavailable. */

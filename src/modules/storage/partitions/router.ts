@@ -1,6 +1,7 @@
 // Routes store calls: a call about one run goes to that run's partition, and other calls go to all partitions.
 
 import { waitForAll } from '../../../base/async/wait-for-all.js';
+import { addCount } from '../../../base/counts.js';
 import { partitionOf } from '../../../base/partitions.js';
 
 export type Report = (error: unknown) => void;
@@ -126,11 +127,9 @@ function answersOf<Answer>(tried: readonly Tried<Answer>[]): Answer[] {
   return answers;
 }
 
-export const sum = (numbers: readonly number[]): number => numbers.reduce((total, number) => total + number, 0);
-
 /** Adds up the counts of the partitions, by name. */
 export function addCounts(all: readonly ReadonlyMap<string, number>[]): Map<string, number> {
   const total = new Map<string, number>();
-  for (const counts of all) for (const [name, count] of counts) total.set(name, (total.get(name) ?? 0) + count);
+  for (const counts of all) for (const [name, count] of counts) addCount(total, name, count);
   return total;
 }

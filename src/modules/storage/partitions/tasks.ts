@@ -1,6 +1,7 @@
 // The task store of a partitioned installation. A run and all of its tasks live in one partition.
 
 import { CLASSES } from '../../../base/bus/names.js';
+import { sum } from '../../../base/counts.js';
 import { joinGroups } from '../../../core/policies/backlog/groups.js';
 import type { PickKind } from '../../../core/policies/routing/pick-lists.js';
 import type { Openings } from '../../../core/policies/routing/store.js';
@@ -12,7 +13,7 @@ import type { Task } from '../../../core/tasks/contract.js';
 import type { PageFilter, TaskFilter, TaskPage, WaitingForApproval } from '../../../core/tasks/queries/store.js';
 import { withExemptions } from './exemptions.js';
 import { joinRunPages, joinTaskPages, mergePages } from './pages.js';
-import { addCounts, PartitionRouter, type Report, sum } from './router.js';
+import { addCounts, PartitionRouter, type Report } from './router.js';
 
 /** The interval at which a handler that waits for something in another partition is resumed to check on it. */
 const POLL_MS = 5000;

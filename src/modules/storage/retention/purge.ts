@@ -5,6 +5,7 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { sleep } from '../../../base/time/clock.js';
 import type { Purge, PurgeReport, Reviewed } from '../../../core/ports/retention/contract.js';
 import { sweepTrees } from '../../../core/queue/graph/cancellation/sweeper.js';
+import { offeredNames } from '../../../core/registry/contract.js';
 import { purgeHistories, recordEnds } from '../../../core/workflows/histories/expiry.js';
 import { reviewGraphs } from '../../../integrations/langgraph/graphs/sweeper.js';
 import { countLetters } from './old-letters.js';
@@ -85,7 +86,7 @@ async function* steps(instance: RetentionHost, terms: Purge): AsyncGenerator<Rev
 }
 
 async function drainedCapabilities({ ports, config }: RetentionHost): Promise<string[]> {
-  const offered = (await ports.agents.all()).flatMap(({ capabilities }) => capabilities.map(({ name }) => name));
+  const offered = offeredNames(await ports.agents.all());
   const drained: string[] = [];
   for (const capability of new Set(offered)) {
     const queues = ([0, 1, 2, 3] as const).map((priority) => taskQueue(config.MUSTER_PREFIX, capability, priority));

@@ -1,5 +1,7 @@
 // The RetentionStore in Redis. The proposals are part of the hash `epoch`, which agents and clients may read but not change.
+
 import type { Redis } from 'ioredis';
+import { mapValues } from '../../../base/objects.js';
 import { writeAll } from '../../../base/redis/commands.js';
 import { scanMembers } from '../../../base/redis/scan-members.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
@@ -70,7 +72,7 @@ export class RedisRetentionStore implements RetentionStore {
 
   async saved(): ReturnType<RetentionStore['saved']> {
     const stored = await withStoreErrors(() => this.#redis.hgetall(this.#keys.retentionPeriods), 'retention');
-    return Object.fromEntries(Object.entries(stored).map(([period, ms]) => [period, Number(ms) || 0]));
+    return mapValues(stored, (ms) => Number(ms) || 0);
   }
 
   async save(period: SavedPeriod, ms: number | undefined): Promise<void> {

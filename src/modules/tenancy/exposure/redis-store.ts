@@ -1,5 +1,7 @@
 // The store that counts the tasks of each outside caller.
+
 import type { Redis } from 'ioredis';
+import { pairs } from '../../../base/redis/fields.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { ExposureKeys } from './keys.js';
@@ -44,7 +46,7 @@ export class GuestStore {
   async admitted(caller: string): Promise<readonly Admitted[]> {
     const read = () => this.#redis.zrange(this.#keys.guestTasks(caller), 0, '-1', 'WITHSCORES');
     const flat = (await withStoreErrors(read, 'guests')).flat();
-    return flat.flatMap((id, i) => (i % 2 === 0 ? [{ id, at: Number(flat[i + 1]) }] : []));
+    return Array.from(pairs(flat), ([id, at]) => ({ id, at: Number(at) }));
   }
 
   async release(caller: string, ids: readonly string[]): Promise<void> {

@@ -12,7 +12,7 @@ import {
   PROTOCOL_LABEL,
   type Protocol,
 } from '../../../core/ports/exposure/contract.js';
-import type { AgentRecord, CapabilityRecord } from '../../../core/registry/contract.js';
+import { type AgentRecord, type CapabilityRecord, offeredNames } from '../../../core/registry/contract.js';
 import type { Task } from '../../../core/tasks/contract.js';
 
 /** `parameters` and `result` are JSON Schemas. */
@@ -34,7 +34,7 @@ export function currentRecords(
 ): ReadonlyMap<string, CapabilityRecord> {
   const oldestFirst = [...agents].sort((a, b) => Date.parse(a.updated_at) - Date.parse(b.updated_at));
   const records = new Map(left.map((one) => [one.name, one]));
-  for (const capability of new Set(agents.flatMap(({ capabilities }) => capabilities.map(({ name }) => name)))) {
+  for (const capability of new Set(offeredNames(agents))) {
     const fitting = fittingAgents({ capability }, oldestFirst, releases);
     const rankOf = ({ release }: AgentRecord) =>
       release === undefined ? 0 : rankedAs(releases, release, capability).rank;

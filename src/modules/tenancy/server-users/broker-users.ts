@@ -50,8 +50,7 @@ const oneOf = (names: readonly string[]): string => (names.length === 1 ? names[
 /** Matches names and prefixes of the roster. A prefix extends only within one name, and never across a '.', ':' or '/'. */
 const granted = (entries: readonly string[], unless = ''): string =>
   oneOf(entries.map((entry) => (isPrefix(entry) ? `${entry.slice(0, -1)}[a-z0-9_-]*${unless}` : entry)));
-const whole = (...patterns: readonly string[]): string =>
-  patterns.length === 0 ? NOTHING : `^${patterns.length === 1 ? patterns[0] : `(${patterns.join('|')})`}$`;
+const whole = (...patterns: readonly string[]): string => (patterns.length === 0 ? NOTHING : `^${oneOf(patterns)}$`);
 
 export function brokerUsers(prefix: string, roster: Roster): BrokerUser[] {
   const { agents, users } = roster;

@@ -1,6 +1,8 @@
 // Exports the users for other tools: as RabbitMQ definitions, as a rabbitmqctl script, and as a Redis ACL file.
+
 import { createHash } from 'node:crypto';
 import { exchangesOf } from '../../../base/bus/topology.js';
+import { singleQuoted } from '../../../base/shell-quote.js';
 import type { BrokerUser } from './broker-users.js';
 import { aclRules, type RedisUser } from './redis-users.js';
 
@@ -61,15 +63,15 @@ export function isRabbitHash({ password_hash, hashing_algorithm }: RabbitHash, p
 /** The script reads passwords from stdin, one per line, so that they appear in no argument list or file. */
 export function script(users: readonly BrokerUser[], vhost: string): string {
   const lines = users.flatMap(({ name, configure, write, read, topics }) => [
-    `add_user ${quote(name)}`,
+    `add_user ${singleQuoted(name)}`,
     // No permissions until the topic permissions are set: without those, the user could use any routing key.
-    `ctl set_permissions -p ${quote(vhost)} ${[name, '^$', '^$', '^$'].map(quote).join(' ')}`,
-    `ctl clear_topic_permissions -p ${quote(vhost)} ${quote(name)}`,
+    `ctl set_permissions -p ${singleQuoted(vhost)} ${[name, '^$', '^$', '^$'].map(singleQuoted).join(' ')}`,
+    `ctl clear_topic_permissions -p ${singleQuoted(vhost)} ${singleQuoted(name)}`,
     ...topics.map(
       (right) =>
-        `ctl set_topic_permissions -p ${quote(vhost)} ${[name, right.exchange, right.write, right.read].map(quote).join(' ')}`,
+        `ctl set_topic_permissions -p ${singleQuoted(vhost)} ${[name, right.exchange, right.write, right.read].map(singleQuoted).join(' ')}`,
     ),
-    `ctl set_permissions -p ${quote(vhost)} ${[name, configure, write, read].map(quote).join(' ')}`,
+    `ctl set_permissions -p ${singleQuoted(vhost)} ${[name, configure, write, read].map(singleQuoted).join(' ')}`,
     '',
   ]);
   return [
@@ -88,8 +90,6 @@ export function script(users: readonly BrokerUser[], vhost: string): string {
     ...lines,
   ].join('\n');
 }
-
-const quote = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 
 /** Disables the default user, without changing it otherwise. Anyone could otherwise connect without a password. */
 export function aclFile(users: readonly RedisUser[], passwords: Passwords): string {

@@ -1,7 +1,7 @@
 // Each user's Redis ACL rules: the commands of Muster's scripts and stores, on the keys that the role needs. A script
 // runs with its caller's permissions. SECURITY.md describes the harm that an agent can still do within these rules.
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { type Keys, keysFor } from '../../../app/catalog.js';
 import { OVER_HTTP } from '../../../base/instances.js';
 import { slotKey, taggedPrefix } from '../../../base/redis/slot.js';
@@ -197,7 +197,7 @@ function clusterRules(prefix: string): string[] {
 
 /** A line of an ACL file, or the arguments of ACL SETUSER. Starts with `reset`, which makes it idempotent. */
 export function aclRules(user: RedisUser, password: string): string[] {
-  const digest = createHash('sha256').update(password).digest('hex');
+  const digest = hash('sha256', password);
   return ['reset', 'on', `#${digest}`, ...user.rules];
 }
 

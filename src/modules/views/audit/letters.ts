@@ -4,6 +4,7 @@
 // reported as `indexing`, and the audit is inconclusive.
 
 import { lettersQueue, malformedQueue } from '../../../base/bus/topology.js';
+import { addCount } from '../../../base/counts.js';
 import { inBatches } from '../../../base/in-batches.js';
 import { sleep } from '../../../base/time/clock.js';
 import { messagesIn } from '../../../core/queue/dead-letters/message.js';
@@ -109,7 +110,7 @@ export class LetterAudit {
     this.indexed = 0;
     for await (const page of letters.all()) {
       this.indexed += page.length;
-      for (const { queue } of page) counts.set(queue, (counts.get(queue) ?? 0) + 1);
+      for (const { queue } of page) addCount(counts, queue);
     }
     return counts;
   }

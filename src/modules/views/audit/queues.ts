@@ -4,7 +4,7 @@
 
 import { INBOX_READ_AHEAD, inboxQueue, rescueQueue, taskQueue, unroutedQueue } from '../../../base/bus/topology.js';
 import { sleep } from '../../../base/time/clock.js';
-import type { AgentRecord } from '../../../core/registry/contract.js';
+import { type AgentRecord, offers } from '../../../core/registry/contract.js';
 import type { AuditDeps } from './audit.js';
 import type { Finding } from './rules/invariants.js';
 import { checkQueue } from './rules/run.js';
@@ -70,8 +70,7 @@ async function countMessages(
   const own = await bus.inspect(queue);
   const takers = records.filter(
     (record) =>
-      record.status !== 'offline' &&
-      (agent === undefined ? record.capabilities.some(({ name }) => name === capability) : record.agent_id === agent),
+      record.status !== 'offline' && (agent === undefined ? offers(record, capability) : record.agent_id === agent),
   );
   // Messages that expired in an agent's inbox, or found no queue, wait in these queues until a manager forwards them.
   const aside = [

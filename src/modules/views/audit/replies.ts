@@ -1,4 +1,5 @@
 // Parses the reply of snapshot.lua into task snapshots.
+import { compact } from '../../../base/objects.js';
 import type { RecordSnapshot, TaskSnapshot } from './store.js';
 
 /** One task in the reply. snapshot.lua documents the elements. */
@@ -125,9 +126,7 @@ function toRecordSnapshot(stored: readonly string[]): RecordSnapshot {
     priority: Number(priority),
     fell,
     inRun: inRun === '1',
-    ...(Object.fromEntries(
-      Object.entries(optional).filter(([, value]) => value !== undefined),
-    ) as Partial<RecordSnapshot>),
+    ...(compact(optional) as Partial<RecordSnapshot>),
   };
 }
 

@@ -1,8 +1,10 @@
 // Lists everything that the audit must check, in pages: all records, found by SCAN, and the index and set entries that
 // have no record. Entries with a record are checked together with it.
+
 import type { Redis } from 'ioredis';
 import { cursorPages } from '../../../base/cursor-pages.js';
 import { joinTaskId } from '../../../base/names.js';
+import { pairs } from '../../../base/redis/fields.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../../core/catalog.js';
 import { replies } from '../../../core/tasks/queries/reading.js';
@@ -41,7 +43,7 @@ async function* walkIndexes(redis: Redis, keys: CoreKeys): AsyncGenerator<readon
 
 async function* walkUniques(redis: Redis, keys: CoreKeys): AsyncGenerator<readonly AuditSubject[]> {
   for await (const entries of cursorPages((cursor) => redis.hscan(keys.uniques, cursor, 'COUNT', PAGE)))
-    yield entries.flatMap((unique, i) => (i % 2 === 0 ? [{ task: entries[i + 1]!, unique }] : []));
+    yield Array.from(pairs(entries), ([unique, task]) => ({ task, unique }));
 }
 
 async function* walkKeys(redis: Redis, keys: CoreKeys): AsyncGenerator<readonly AuditSubject[]> {
@@ -70,7 +72,7 @@ function isSet(kind: string): kind is keyof typeof SETS {
 
 async function* walkWaitQueue(redis: Redis, key: string, line: string): AsyncGenerator<readonly AuditSubject[]> {
   for await (const entries of cursorPages((cursor) => redis.zscan(key, cursor, 'COUNT', PAGE)))
-    yield entries.flatMap((task, i) => (i % 2 === 0 ? [{ task, line }] : []));
+    yield Array.from(pairs(entries), ([task]) => ({ task, line }));
 }
 
 /**

@@ -12,7 +12,7 @@ import { isReady as isReadyGroup, tasksIn } from '../../../core/policies/backlog
 import { isReady } from '../../../core/policies/releases/rules.js';
 import { readTags } from '../../../core/policies/routing/names.js';
 import { isRunByManagers } from '../../../core/queue/task/rules/of-managers.js';
-import { type AgentRecord, isProcessOf } from '../../../core/registry/contract.js';
+import { type AgentRecord, isProcessOf, offeredNames, offers } from '../../../core/registry/contract.js';
 import { stateName } from '../../../core/tasks/rules/state-names.js';
 import type { Need } from '../overview/contract.js';
 import type { CrashingTask } from '../overview/store.js';
@@ -36,7 +36,7 @@ type Filter = NonNullable<Need['filter']>;
 export function stuckNeeds(work: Work): Need[] {
   const queued = work.waits.filter((wait) => wait.queued > 0 && !isRunByManagers(wait.capability));
   const waiting = [...Map.groupBy(queued, ({ capability }) => capability)].flatMap(([capability, waits]) => {
-    const offering = work.agents.filter(({ capabilities }) => capabilities.some(({ name }) => name === capability));
+    const offering = work.agents.filter((agent) => offers(agent, capability));
     const online = offering.filter(({ status }) => status !== 'offline');
     if (online.length === 0) return unoffered(waits, offering, work);
     const needs = [...Map.groupBy(waits, ({ route }) => route).values()].flatMap(
@@ -131,7 +131,7 @@ function unoffered(waits: Waits, offline: readonly AgentRecord[], work: Work): N
     return { ...need, title: `${who}, ${waiting}`, command: `muster agent list --capability ${capability}` };
   }
   const title = `No agent offers ${capability}, ${waiting}`;
-  const offered = new Set(work.agents.flatMap(({ capabilities }) => capabilities.map(({ name }) => name)));
+  const offered = new Set(offeredNames(work.agents));
   const alike = similarNames(capability, offered);
   if (alike.length === 0) {
     const note = `If they are a mistake, run '${cancelCommand(need.filter)}'.`;

@@ -1,5 +1,6 @@
 // Derives why each group of the backlog waits, with the rules of `muster task why`. Pure functions.
 
+import { addCount } from '../../../base/counts.js';
 import { type BacklogGroup, isReady } from '../../../core/policies/backlog/groups.js';
 import type { CountedBacklog } from '../../../core/policies/backlog/store.js';
 import type { BreakerChange } from '../../../core/policies/breakers/redis-store.js';
@@ -122,8 +123,7 @@ function roomAtLimits(limited: LimitBacklog): (group: BacklogGroup) => number {
 /** Sums `tasksOf` by capability, and leaves out the capabilities with none. */
 export function countBy(waits: readonly Wait[], tasksOf: (wait: Wait) => number): Map<string, number> {
   const sums = new Map<string, number>();
-  for (const wait of waits)
-    if (tasksOf(wait) > 0) sums.set(wait.capability, (sums.get(wait.capability) ?? 0) + tasksOf(wait));
+  for (const wait of waits) if (tasksOf(wait) > 0) addCount(sums, wait.capability, tasksOf(wait));
   return sums;
 }
 

@@ -2,12 +2,13 @@
 
 import type { Redis } from 'ioredis';
 import { CLASSES } from '../../../base/bus/names.js';
+import { addCount } from '../../../base/counts.js';
 import { inBatches } from '../../../base/in-batches.js';
 import { writeAll } from '../../../base/redis/commands.js';
 import { pairs } from '../../../base/redis/fields.js';
 import { isInProcess } from '../../../base/redis/in-process.js';
 import { type MemoryUse, memoryOf } from '../../../base/redis/memory.js';
-import { loadScript, type Reply, runScript } from '../../../base/redis/script.js';
+import { loadScript, runScript, type ScriptRunner, scriptRunner } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../../core/catalog.js';
 import { SUSPECTS } from '../../../core/policies/suspects/rules.js';
@@ -44,14 +45,12 @@ type Count = [name: string, tasks: number];
 export class RedisOverviewStore implements OverviewStore {
   readonly #redis: Redis;
   readonly #keys: OverviewKeys & CoreKeys;
+  readonly #run: ScriptRunner<typeof scripts>;
 
   constructor(redis: Redis, keys: OverviewKeys & CoreKeys) {
     this.#redis = redis;
     this.#keys = keys;
-  }
-
-  #run(name: keyof typeof scripts, args: readonly (string | number)[]): Promise<Reply> {
-    return runScript(this.#redis, scripts[name], [this.#keys.prefix, '', 0, ...args]);
+    this.#run = scriptRunner(redis, scripts, keys.prefix, undefined, 0);
   }
 
   async server(): ReturnType<OverviewStore['server']> {
@@ -135,7 +134,7 @@ export class RedisOverviewStore implements OverviewStore {
       const reply = await this.#run('countRunning', [before, ...some]);
       const [rows, attempts, holders] = reply as [Count[], [string, string, string, number][], Count[]];
       for (const [instance, count] of holders) held.set(instance, count);
-      for (const [capability, count] of rows) counts.set(capability, (counts.get(capability) ?? 0) + count);
+      for (const [capability, count] of rows) addCount(counts, capability, count);
       for (const [id, capability, instance, since] of attempts) quiet.push({ id, capability, instance, since });
     }
     return { counts, held, quiet };

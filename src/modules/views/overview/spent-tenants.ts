@@ -1,5 +1,5 @@
 // Reports the tenants whose budgets stop their tasks.
-import { amountOf, raiseCommand } from '../../../core/policies/budgets/rules.js';
+import { raiseCommand, usageTexts } from '../../../core/policies/budgets/rules.js';
 import type { BudgetStore, StoredBudget } from '../../../core/policies/budgets/store.js';
 import { tenantBudget } from '../../../core/policies/budgets/tenant.js';
 import type { Need } from './contract.js';
@@ -13,9 +13,7 @@ export async function readSpentTenants(budgets: BudgetStore, limit: number): Pro
 
 export function spentTenantNeed(budget: StoredBudget): Need {
   const { name, per, resetsAt } = budget.tenant!;
-  const usage = Object.entries(budget.limits).map(
-    ([unit, limit]) => `${amountOf(budget.spent, unit)} of ${limit} ${unit}`,
-  );
+  const usage = usageTexts(budget);
   const fate = budget.onSpent === 'wait' ? 'wait' : 'die with BUDGET_SPENT';
   return {
     kind: 'tenant_spent',

@@ -169,8 +169,8 @@ describeWithPostgres('the archiver', () => {
     await w.client.result(await w.client.submit('leaf', { name: 'lasting' }, { idempotencyKey: 'lasting' }));
     const expected = await answers(w.client, roots);
     const moving = archiveAll(w).catch((error) => expect(error.code).toBe('STORE_UNAVAILABLE'));
-    await server.killRedis();
-    await server.restartRedis();
+    await server.redis!.kill();
+    await server.redis!.restart();
     await moving;
     await eventually(
       () => archiveAll(w).then(() => keysOf(w, roots)),

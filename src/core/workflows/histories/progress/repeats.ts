@@ -1,4 +1,5 @@
 // The steps of a history that run again, with their places, tasks and idempotency keys.
+import { addCount } from '../../../../base/counts.js';
 import { type Ends, type Entry, type Numbered, placeOf, type StepEntry } from '../history.js';
 
 export class Repeats {
@@ -96,10 +97,10 @@ export class Repeats {
   onDropped(name: string, keepsKey: boolean): void {
     this.failedTasks.delete(name);
     this.askedAgain.delete(name);
-    this.dropped.set(name, (this.dropped.get(name) ?? 0) + 1);
+    addCount(this.dropped, name);
     if (keepsKey) return;
     this.keptKeys.delete(name);
-    this.#renewed.set(name, (this.#renewed.get(name) ?? 0) + 1);
+    addCount(this.#renewed, name);
   }
 
   /** `last`: the place up to which the history is kept. */

@@ -7,6 +7,7 @@ import { amountsText, planText } from '../../../../app/planner/text.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { MusterError } from '../../../../base/errors/muster-error.js';
 import { validate } from '../../../../base/validation/validate.js';
+import { offers } from '../../../../core/registry/contract.js';
 import { rootOptions } from '../../../../core/tasks/client.js';
 import type { TaskOutcome } from '../../../../core/tasks/contract.js';
 import { asInteger, readDuration } from '../../input/option-values.js';
@@ -69,7 +70,7 @@ function resuming(id: string, request: string | undefined, options: Options): St
 /** Without these checks, the request would wait for an agent indefinitely, or become a dead letter. */
 async function checkFleet(client: Client, requested: readonly string[] | undefined): Promise<void> {
   const agents = (await client.instance.ports.agents.all()).filter(({ status }) => status !== 'offline');
-  if (!agents.some(({ capabilities }) => capabilities.some(({ name }) => name === PLAN_AND_RUN)))
+  if (!agents.some((agent) => offers(agent, PLAN_AND_RUN)))
     throw new MusterError(
       'NO_AGENT_AVAILABLE',
       { status: 503, retryable: true },

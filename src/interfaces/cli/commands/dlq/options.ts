@@ -1,5 +1,7 @@
 // The filter options that the `muster dlq` commands share, and their conversion into a filter.
+
 import { InvalidInput } from '../../../../base/errors/errors.js';
+import { compact } from '../../../../base/objects.js';
 import { count } from '../../../../base/wording.js';
 import { LETTER_REASONS } from '../../../../core/queue/dead-letters/contract.js';
 import type { LetterFilter } from '../../../../modules/dead-letters/rules/filter.js';
@@ -48,7 +50,7 @@ export function filterOf(words: readonly (string | undefined)[], options: Option
     version: text(options, 'agentVersion'),
     unreadable: options.unreadable === true ? true : undefined,
   };
-  return Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
+  return compact(given);
 
   function moment(value: string, option: string): number {
     if (/^\d{4}-/.test(value)) {

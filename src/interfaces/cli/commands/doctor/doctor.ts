@@ -20,7 +20,7 @@ import { redactUrl } from '../../../../base/redis/address.js';
 import { keyPrefix, openRedis, shardOf } from '../../../../base/redis/client.js';
 import { isOfPool } from '../../../../core/access/identity.js';
 import { isRunByManagers } from '../../../../core/queue/task/rules/of-managers.js';
-import { type AgentRecord, areAllLazy } from '../../../../core/registry/contract.js';
+import { type AgentRecord, areAllLazy, offeredNames, offers } from '../../../../core/registry/contract.js';
 import { namedCapabilities, type RosterAgent, rosterOf } from '../../../../modules/tenancy/server-users/roster.js';
 import { readWaits, WorkReader } from '../../../../modules/views/backlog/read.js';
 import { stuckNeeds } from '../../../../modules/views/backlog/stuck.js';
@@ -103,7 +103,7 @@ async function fleetOf(stores: Stores | undefined, planned: readonly RosterAgent
   const online = rosterOf(records).agents;
   const isOnline = ({ id, pool }: RosterAgent): boolean =>
     online.some((agent) => (pool ? isOfPool(id, agent.id) : agent.id === id));
-  const offered = records.flatMap(({ capabilities }) => capabilities.map(({ name }) => name));
+  const offered = offeredNames(records);
   return {
     agents: [...online, ...planned.filter((agent) => !isOnline(agent))],
     capabilities: [...new Set([...offered, ...namedCapabilities(planned)])],
@@ -113,7 +113,7 @@ async function fleetOf(stores: Stores | undefined, planned: readonly RosterAgent
 }
 
 const isLazy = (agents: readonly AgentRecord[], capability: string): boolean =>
-  areAllLazy(agents.filter(({ capabilities }) => capabilities.some(({ name }) => name === capability)));
+  areAllLazy(agents.filter((agent) => offers(agent, capability)));
 
 async function inspectPostgres(
   postgres: Postgres | undefined,

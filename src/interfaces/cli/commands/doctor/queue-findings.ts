@@ -1,4 +1,5 @@
 // `muster doctor` findings about queues that can lose tasks, with commands that fix them safely. Pure functions.
+import { singleQuoted } from '../../../../base/shell-quote.js';
 import { list } from '../../../../base/wording.js';
 import type { PolicyInfo } from '../../../../modules/tenancy/server-users/policies.js';
 import type { QueueInfo } from '../../../../modules/views/overview/policy-rules.js';
@@ -133,8 +134,7 @@ function redeclareSteps({ prefix, vhost }: BrokerSettings, queue: QueueInfo): st
 }
 
 /** Quotes a string for the shell. Queue names are untrusted, and must not execute when a user pastes the line. */
-export const shellQuoted = (text: string): string =>
-  /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+export const shellQuoted = (text: string): string => (/^[\w./-]+$/.test(text) ? text : singleQuoted(text));
 
 export function quotedNames(some: readonly { readonly name: string }[]): string {
   return `${list(some.map(({ name }) => `'${name}'`))} ${some.length === 1 ? 'is' : 'are'}`;

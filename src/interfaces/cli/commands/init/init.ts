@@ -1,8 +1,10 @@
 // `muster init`: creates a project from a template. It writes either all files or none.
+
 import { existsSync, lstatSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative, resolve } from 'node:path';
 import { MusterError } from '../../../../base/errors/muster-error.js';
 import { errorMessage } from '../../../../base/errors/record.js';
+import { singleQuoted } from '../../../../base/shell-quote.js';
 import { paint, pairs } from '../../output/output.js';
 import type { Action } from '../../program/command.js';
 import { INSTALLATION, packInstallation, shippedFiles } from './installation.js';
@@ -92,5 +94,5 @@ function packageName(folder: string): string {
 
 function shellWord(path: string): string {
   const word = path.startsWith('-') ? `./${path}` : path;
-  return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+  return /^[\w./-]+$/.test(word) ? word : singleQuoted(word);
 }

@@ -1,6 +1,7 @@
 // `muster lock list|show|free`: shows lock holders and waiters, and force-releases locks.
 
 import { InvalidInput } from '../../../../base/errors/errors.js';
+import { compact } from '../../../../base/objects.js';
 import type { Lock } from '../../../../core/policies/locks/contract.js';
 import { freeLock, freeLocksOf, listLocks, showLock } from '../../../operations/locks.js';
 import { checked } from '../../../operations/operation.js';
@@ -10,8 +11,8 @@ import { invoke } from '../../runtime/caller.js';
 
 export async function lockList(output: Output, _words: Args, options: Options): Promise<void> {
   const [type, agent, task, limit] = ['type', 'agent', 'task', 'limit'].map((name) => text(options, name));
-  const filter = Object.entries({ resource_type: type, agent, task, limit }).filter(([, value]) => value !== undefined);
-  const given = checked(listLocks, Object.fromEntries(filter), 'The filter');
+  const filter = compact({ resource_type: type, agent, task, limit });
+  const given = checked(listLocks, filter, 'The filter');
   const { items, next } = await invoke(listLocks, given);
   output.result(items, () =>
     items.length === 0

@@ -2,6 +2,7 @@
 
 import type { Client } from '../../../../app/client/client.js';
 import { describeError } from '../../../../base/errors/describe.js';
+import { compact } from '../../../../base/objects.js';
 import type { Run, Task } from '../../../../core/tasks/contract.js';
 import { attemptsBegun } from '../../../../core/tasks/rules/attempt-count.js';
 import { stateName } from '../../../../core/tasks/rules/state-names.js';
@@ -95,5 +96,5 @@ function rank(task: Task): number {
 export function short(task: Task): Partial<Task> {
   const { id, key, capability, status, reason, attempt, agent, error, result, result_blob } = task;
   const all = { id, key, capability, status, attempt, reason, agent, error, result, result_blob };
-  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
+  return compact(all);
 }

@@ -4,6 +4,7 @@ import { formatDuration } from '../../../../base/time/duration.js';
 import { count } from '../../../../base/wording.js';
 import { APPROXIMATE_COUNTS } from '../../../../core/policies/backlog/store.js';
 import type { CapabilityState, Need, Overview } from '../../../../modules/views/overview/contract.js';
+import { fleetLine } from '../../../../modules/views/overview/fleet-line.js';
 import { msSince } from '../../../../modules/views/why/rules/snapshot.js';
 import { showOverview } from '../../../operations/overview.js';
 import { andLimited } from '../../output/limited.js';
@@ -44,13 +45,6 @@ function triggerLines({ triggers = [], needs }: Overview): string[] {
   return triggers
     .filter(({ name }) => !needs.some(({ trigger }) => trigger === name))
     .map(({ name, backlog = 0 }) => `Trigger ${name} has ${count(backlog, 'message')} in its queue.`);
-}
-
-function fleetLine({ agents, slots, finished_last_minute: finished }: Overview): string {
-  const draining = agents.draining === 0 ? '' : ` (${agents.draining} draining)`;
-  const online = `${count(agents.online, 'agent')} online${draining}`;
-  const done = finished === undefined ? '' : `, ${count(finished, 'task')} finished in the last full minute`;
-  return `${online}, ${slots.busy} of ${count(slots.total, 'slot')} busy${done}.`;
 }
 
 function needLines({ kind, title, detail, note, since, last_at, until, command }: Need, nowMs: number): string[] {

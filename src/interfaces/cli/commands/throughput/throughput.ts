@@ -1,5 +1,6 @@
 // `muster throughput`: finished tasks and their durations per capability.
 
+import { sum } from '../../../../base/counts.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import type { Series, Throughput } from '../../../../modules/views/throughput/contract.js';
 import { checked } from '../../../operations/operation.js';
@@ -38,8 +39,6 @@ function linesOf({ total, capabilities }: Throughput): string | string[] {
   ]);
   return table(['capability', 'completed', 'failed', 'retried', 'typical time', 'completed over time'], rows);
 }
-
-const sum = (counts: readonly number[]): number => counts.reduce((total, count) => total + count, 0);
 
 /** The typical duration in the last minute in which tasks completed. */
 function typical({ typical_ms }: Series): string {

@@ -2,6 +2,7 @@
 
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { parseJson } from '../../../../base/json/parse.js';
+import { compact } from '../../../../base/objects.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { uniquenessOf } from '../../../../core/tasks/client.js';
 import { isJsonType } from '../../../../modules/automation/triggers/body.js';
@@ -49,10 +50,10 @@ export async function triggerSet(output: Output, [name]: Args, options: Options)
     unique: uniquenessOf(readUnique(options)),
     ...readRootOptions(options),
   };
-  const spec = defined({
+  const spec = compact({
     name,
     when: readWhen(options),
-    task: defined(task),
+    task: compact(task),
     pattern,
     send: send && parseJson(send, '--send'),
     reply: readReply(options),
@@ -72,14 +73,11 @@ export async function triggerSet(output: Output, [name]: Args, options: Options)
   });
 }
 
-const defined = (fields: object) =>
-  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
-
 function readReply(options: Options): object | undefined {
   const [to, body, type] = ['replyTo', 'replyBody', 'replyType'].map((one) => text(options, one));
   if ((options.reply ?? to ?? body ?? type) === undefined) return undefined;
   const isJson = body !== undefined && !body.startsWith('${') && (type === undefined || isJsonType(type));
-  return defined({ to, body: isJson ? parseJson(body, '--reply-body') : body, content_type: type });
+  return compact({ to, body: isJson ? parseJson(body, '--reply-body') : body, content_type: type });
 }
 
 function readWhen(options: Options): object {
@@ -94,7 +92,7 @@ function readWhen(options: Options): object {
     throw InvalidInput('The trigger', `--${kind} cannot be combined with ${others.map(flagOf).join(', ')}`);
   const [every, within, match] = [text(options, 'every'), text(options, 'within'), text(options, 'match')];
   const secrets = options.secretEnv as readonly string[] | undefined;
-  return defined({
+  return compact({
     [kind === 'failing' ? 'capability' : kind]: options[kind],
     fails: optional(options, 'fails', asNumber),
     every_ms: every && readDuration(every, '--every'),
@@ -179,7 +177,7 @@ export async function triggerTest(output: Output, [word = '', file]: Args, optio
   const name = readName(word, 'The trigger');
   const event = readInput(file === '-' ? file : `@${file}`);
   const rest = text(options, 'delivery');
-  const given = defined({ name, event, type: options.type, delivery: rest && parseJson(rest, '--delivery') });
+  const given = compact({ name, event, type: options.type, delivery: rest && parseJson(rest, '--delivery') });
   const sample = checked(testTrigger, given, 'The sample');
   const plan = await invoke(testTrigger, sample);
   output.redactedResult(plan, (shown) => {

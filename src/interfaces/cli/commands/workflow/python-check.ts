@@ -1,4 +1,5 @@
 // Checks the workflows of a Python file. The user's interpreter imports it, and offers them to the sandboxes of the check.
+
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -7,6 +8,7 @@ import type { Readable, Writable } from 'node:stream';
 import { z } from 'zod';
 import { onAbort } from '../../../../base/async/on-abort.js';
 import { errorMessage } from '../../../../base/errors/record.js';
+import { tryParse } from '../../../../base/json/text.js';
 import { wholeEnvironment } from '../../../../base/process/config.js';
 import { missingPackage } from '../../../../base/process/packages.js';
 import { redactText } from '../../../../base/telemetry/redact.js';
@@ -142,7 +144,7 @@ class PythonProcess {
       if (error === undefined) throw exitedWhileLoading(file);
       throw fileNotRun(file, `${interpreter} cannot be started (${errorMessage(error)})`, choose, error);
     }
-    const said = greeting.safeParse(jsonOf(line)).data;
+    const said = greeting.safeParse(tryParse(line)).data;
     if (said === undefined) throw fileNotRun(file, `${interpreter} printed something else than its workflows`, choose);
     if ('lacks' in said)
       throw fileNotRun(
@@ -183,13 +185,5 @@ class PythonProcess {
   /** undefined: the process has ended. */
   async #read(): Promise<string | undefined> {
     return (await this.#lines.next()).value;
-  }
-}
-
-function jsonOf(line: string): unknown {
-  try {
-    return JSON.parse(line);
-  } catch {
-    return undefined;
   }
 }

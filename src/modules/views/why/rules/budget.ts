@@ -1,6 +1,6 @@
 // Explains a task that waits for its budget, or died of it. Part of why.ts.
 import type { ErrorRecord } from '../../../../base/errors/record.js';
-import { amountOf, raiseCommand, readBudgetTarget, spentTenantOf } from '../../../../core/policies/budgets/rules.js';
+import { raiseCommand, readBudgetTarget, spentTenantOf, usageTexts } from '../../../../core/policies/budgets/rules.js';
 import type { StoredBudget } from '../../../../core/policies/budgets/store.js';
 import type { Task } from '../../../../core/tasks/contract.js';
 import { approveText } from './approval.js';
@@ -29,9 +29,7 @@ export function explainBudgetWait(snapshot: StoredTaskSnapshot): Explained | und
 function explainTenantWait(snapshot: StoredTaskSnapshot, budget: StoredBudget): Explained {
   const { waiting_for, attempt } = snapshot.task;
   const { name: tenant, resetsAt } = budget.tenant!;
-  const usage = Object.entries(budget.limits).map(
-    ([unit, limit]) => `${amountOf(budget.spent, unit)} of ${limit} ${unit}`,
-  );
+  const usage = usageTexts(budget);
   const resets_at = new Date(resetsAt).toISOString();
   const how = commandText(snapshot, ` with '${raiseCommand(budget)}'`);
   const sentence =

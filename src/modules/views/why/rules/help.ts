@@ -6,6 +6,7 @@ import { quoteInSentence, shellQuote } from '../../../../base/shell-quote.js';
 import { fleetBreaker } from '../../../../core/policies/breakers/rules.js';
 import { RESUMED } from '../../../../core/queue/task/rules/of-workflow.js';
 import { APPROVAL, EVENT, INBOX } from '../../../../core/queue/task/rules/reserved-keys.js';
+import { offers } from '../../../../core/registry/contract.js';
 import { approveCommand } from '../../../../core/tasks/approvals/command.js';
 import { forcingCommand, remedyCommand } from '../../../../core/tasks/replay/advice.js';
 import type { WhyAction, WhyReason } from '../../tasks/contract.js';
@@ -68,9 +69,7 @@ const HELP: Readonly<Partial<Record<WhyReason, (snapshot: StoredTaskSnapshot) =>
   limited: helpLimited,
   no_agent_offers: ({ task }) => ({ hint: task.pinned ? 'muster release list' : 'muster agent list' }),
   agents_draining({ agents, task }) {
-    const draining = agents.find(
-      (one) => one.draining && one.capabilities.some(({ name }) => name === task.capability),
-    );
+    const draining = agents.find((one) => one.draining && offers(one, task.capability));
     return draining === undefined ? {} : undrain(draining.agent_id);
   },
   assigned_agent_draining: ({ task }) => undrain(task.assigned_to!),

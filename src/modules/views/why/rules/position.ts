@@ -1,8 +1,9 @@
 // Estimates how many tasks start before a queued one, by the order of turns.ts, and how long they take. It assumes that
 // the fleet stays as it is, and that no more urgent work arrives.
+import { addCount } from '../../../../base/counts.js';
 import type { QueuedTasks } from '../../../../core/policies/backlog/groups.js';
 import type { Requirements } from '../../../../core/policies/routing/fitting.js';
-import { type AgentRecord, isProcessOf } from '../../../../core/registry/contract.js';
+import { type AgentRecord, isProcessOf, offers } from '../../../../core/registry/contract.js';
 import { DEFAULT_WEIGHTS, P0_RUN } from '../../../../core/tasks/rules/class-order.js';
 import { STARTED_RUN } from '../../../../core/tasks/rules/turns.js';
 
@@ -41,8 +42,7 @@ export type TasksAhead = ReadonlyMap<string, number>;
 export const totalOf = (counts: TasksAhead): number => [...counts.values()].reduce((sum, count) => sum + count, 0);
 
 export const canRun = (agent: AgentRecord, task: Pick<QueuedTask, 'capability' | 'assignedTo'>): boolean =>
-  agent.capabilities.some(({ name }) => name === task.capability) &&
-  (task.assignedTo === undefined || isProcessOf(agent, task.assignedTo));
+  offers(agent, task.capability) && (task.assignedTo === undefined || isProcessOf(agent, task.assignedTo));
 
 const capacityOf = (agents: readonly AgentRecord[]): number => agents.reduce((sum, { capacity }) => sum + capacity, 0);
 const queueOf = ({ capability, assignedTo }: QueuedTask): string => (assignedTo ? `@${assignedTo}` : capability);
@@ -62,7 +62,7 @@ export function tasksAhead(ready: readonly Queued[], own: QueuedTask, agents: re
   const add = (group: string, max: number): void => {
     const counts = groups.get(group) ?? new Map<string, number>();
     const part = Math.min(1, max / totalOf(counts));
-    for (const [name, count] of counts) if (part > 0) ahead.set(name, (ahead.get(name) ?? 0) + count * part);
+    for (const [name, count] of counts) if (part > 0) addCount(ahead, name, count * part);
     groups.delete(group);
   };
   add('first', Number.POSITIVE_INFINITY);

@@ -2,6 +2,7 @@
 // Part of why.ts.
 
 import { describeError } from '../../../../base/errors/describe.js';
+import { mapValues } from '../../../../base/objects.js';
 import { PRIORITIES } from '../../../../base/priority.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count, list, shorten } from '../../../../base/wording.js';
@@ -334,12 +335,7 @@ function factsOf(
     ahead: { P0: ahead.byClass[0], P1: ahead.byClass[1], P2: ahead.byClass[2], P3: ahead.byClass[3] },
     ahead_total: ahead.byClass.reduce((sum, n) => sum + n, 0),
     ahead_is_lower_bound: ahead.atLeast,
-    agents: Object.fromEntries(
-      Object.entries(fleet).map(([kind, agents]) => [
-        kind,
-        (agents as readonly AgentRecord[]).map((agent) => agent.agent_id),
-      ]),
-    ),
+    agents: mapValues(fleet, (agents) => (agents as readonly AgentRecord[]).map((agent) => agent.agent_id)),
     paused: isPaused,
     paused_by: pause?.by,
     pause_reason: pause?.reason,

@@ -2,7 +2,7 @@
 
 import { count } from '../../../../base/wording.js';
 import { SUSPECT_LOSSES } from '../../../../core/policies/suspects/rules.js';
-import { isProcessOf } from '../../../../core/registry/contract.js';
+import { isProcessOf, offers } from '../../../../core/registry/contract.js';
 import {
   commandText,
   durationSince,
@@ -22,7 +22,7 @@ export function explainSuspect(snapshot: StoredTaskSnapshot): Explained | undefi
       agent.status !== 'offline' &&
       !agent.draining &&
       agent.open_breakers?.includes(task.capability) !== true &&
-      agent.capabilities.some(({ name }) => name === task.capability) &&
+      offers(agent, task.capability) &&
       (task.assigned_to === undefined || isProcessOf(agent, task.assigned_to)),
   );
   if (!hasAgent) return undefined;

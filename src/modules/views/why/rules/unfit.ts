@@ -4,7 +4,7 @@
 import { count, list } from '../../../../base/wording.js';
 import type { Ranked } from '../../../../core/policies/releases/rules.js';
 import { fittingAgents, missingTags, requirementsOf } from '../../../../core/policies/routing/fitting.js';
-import { type AgentRecord, isProcessOf } from '../../../../core/registry/contract.js';
+import { type AgentRecord, isProcessOf, offers } from '../../../../core/registry/contract.js';
 import {
   type Cause,
   commandText,
@@ -23,9 +23,7 @@ export function splitByFit(
   // Any release may run a task that is addressed to its agent.
   if (task.assigned_to !== undefined && task.requires === undefined && !task.pinned) return { agents: all };
   const fitting = new Set(fittingAgents(requirementsOf(task), all, releases));
-  const unfit = new Set(
-    all.filter((agent) => !fitting.has(agent) && agent.capabilities.some(({ name }) => name === task.capability)),
-  );
+  const unfit = new Set(all.filter((agent) => !fitting.has(agent) && offers(agent, task.capability)));
   return { agents: all.filter((agent) => !unfit.has(agent)), unfit: [...unfit] };
 }
 
@@ -50,7 +48,7 @@ export function unfitCause(snapshot: QueueSnapshot): Cause | undefined {
   const unfit = snapshot.unfit?.filter(isMeant) ?? [];
   const needs = requirementsOf(task);
   const { capability, requires = [], pinnedTo } = needs;
-  const offering = agents.filter(({ capabilities }) => capabilities.some(({ name }) => name === capability));
+  const offering = agents.filter((agent) => offers(agent, capability));
   const counts = (agent: AgentRecord): boolean => pinnedTo === undefined || agent.status !== 'offline';
   if (offering.filter(counts).some(isMeant) || (pinnedTo === undefined && requires.length + unfit.length === 0))
     return undefined;
