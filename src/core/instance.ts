@@ -312,7 +312,7 @@ export abstract class CoreInstance {
   protected async start(): Promise<void> {
     this.#stopAlarms = recordAlarms(this.ports, this.emitter, this.id);
     try {
-      // The format first: an instance that listens for outcomes without one is taken for an earlier version.
+      // The format first: an instance that listens for outcomes without one is taken for version 0.1.
       await waitForAll([this.#registerFormat(), this.mailbox.open(), this.outcomes.start()]);
     } catch (error) {
       // Other instances may share the ports, so remove everything that this one registered.

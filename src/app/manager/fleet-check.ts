@@ -1,5 +1,5 @@
 // A manager does not start beside an agent whose tasks it cannot keep safe. In a rolling upgrade, the rollout then
-// stops while the managers of the previous release still serve that agent.
+// stops while the managers of 0.6.0 still serve that agent.
 import { InvalidConfig } from '../../base/errors/errors.js';
 import { HOW_TO_ASK } from '../../core/tasks/bus-only/reports.js';
 import type { Instance } from '../instance.js';

@@ -2,8 +2,8 @@
 const MAX_WARNINGS = 100;
 const warned = new Set<string>();
 
-export function warnOnce(text: string, print = (line: string): void => process.emitWarning(`muster: ${line}`)): void {
+export function warnOnce(text: string): void {
   if (warned.has(text) || warned.size >= MAX_WARNINGS) return;
   warned.add(text);
-  print(text);
+  process.emitWarning(`muster: ${text}`);
 }

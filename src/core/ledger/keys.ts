@@ -1,4 +1,4 @@
-// Redis keys of the outbox. They start with 'budget:' because Redis users that an earlier version created may write only
+// Redis keys of the outbox. They start with 'budget:' because Redis users that version 0.1 created may write only
 // the key families of that version.
 import { key } from '../../base/redis/keys.js';
 

@@ -57,7 +57,7 @@ export const capabilityRecord = z.looseObject({
   }),
   workflow_versions: z.array(z.string()).optional().meta({
     description:
-      'The versions of a workflow that the agent can continue, the current one first. Absent for other capabilities, and if an earlier version of Muster runs the agent.',
+      'The versions of a workflow that the agent can continue, the current one first. Absent for other capabilities, and if Muster before 0.2 runs the agent.',
   }),
 });
 export type CapabilityRecord = z.infer<typeof capabilityRecord>;
@@ -228,6 +228,6 @@ export type AgentQuery = z.infer<typeof agentQuery>;
 export const pauseRecord = z.strictObject({
   by: z.string().optional().meta({ description: 'The actor that paused it, as in the journal.' }),
   reason: z.string().optional(),
-  since: z.string().optional().meta({ description: 'Absent if an earlier version of Muster paused it.' }),
+  since: z.string().optional().meta({ description: 'Absent if a version before format 1 paused it.' }),
 });
 export type PauseRecord = z.infer<typeof pauseRecord>;

@@ -1,5 +1,6 @@
 // Matches and ranks agents for a query. Pure functions, which the registry calls on its live view. An agent that lacks
 // a requested capability, tag or word never matches, regardless of its load.
+import { sum } from '../../base/counts.js';
 import type { AgentMatch, AgentQuery, AgentRecord } from './contract.js';
 
 /** The weights of the parts. They add up to 1, so the score is 0-1 too. */
@@ -70,7 +71,7 @@ function overlapOf(
     if (found === undefined) return undefined;
     parts.push(found);
   }
-  return parts.length === 0 ? 1 : parts.reduce((sum, part) => sum + part, 0) / parts.length;
+  return parts.length === 0 ? 1 : sum(parts) / parts.length;
 }
 
 function foundIn(agent: AgentRecord, index: Index, word: string): number | undefined {

@@ -34,7 +34,7 @@ export interface UnneededQueues {
   readonly ended: number;
 }
 
-/** The details of a pause. All fields are absent if a version before 0.2 paused the capability. */
+/** The details of a pause. All fields are absent if a version before format 1 paused the capability. */
 export interface Pause {
   readonly by?: string;
   readonly reason?: string;

@@ -1,6 +1,7 @@
 // The overview screen: current problems, their causes and the buttons that fix them.
 
 import { useEffect, useState } from 'preact/hooks';
+import { sum } from '../../base/counts.js';
 import { APPROXIMATE_COUNTS } from '../../core/policies/backlog/store.js';
 import { stateName } from '../../core/tasks/rules/state-names.js';
 import type { TaskDetails } from '../../modules/views/details/contract.js';
@@ -378,8 +379,8 @@ const BAR = { width: 6, height: 22 };
 
 function Minutes({ completed, dead }: { readonly completed: readonly number[]; readonly dead: readonly number[] }) {
   const max = Math.max(1, ...completed.map((done, i) => done + (dead[i] ?? 0)));
-  const total = completed.reduce((sum, each) => sum + each, 0);
-  const died = dead.reduce((sum, each) => sum + each, 0);
+  const total = sum(completed);
+  const died = sum(dead);
   const words = `${count(total, 'task')} completed${died === 0 ? '' : `, ${died.toLocaleString('en')} failed`}`;
   const tall = (number: number): number => (number === 0 ? 0 : Math.max(2, (number / max) * BAR.height));
   return (

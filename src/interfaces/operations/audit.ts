@@ -25,7 +25,7 @@ const report = gives(
       .meta({ description: 'Runs that could not be checked, because they changed each time they were read.' }),
     miscounted: z.int().optional().meta({
       description:
-        'Tasks that the counts of waiting work have wrong, as after an earlier version has changed them. They are no drift.',
+        'Tasks that the counts of waiting work have wrong, as after a version before 0.5 has changed them. They are no drift.',
     }),
     drift: z.int().meta({ description: 'Number of inconsistencies in tasks, runs and queues.' }),
     findings: z

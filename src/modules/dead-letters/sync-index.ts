@@ -5,6 +5,7 @@
 import { exponentialMs } from '../../base/async/backoff.js';
 import { repeat, type Service } from '../../base/async/service.js';
 import { deadLetterQueue, malformedQueue } from '../../base/bus/topology.js';
+import { sum } from '../../base/counts.js';
 import { inBatches } from '../../base/in-batches.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { keyOf, type LetterKey } from '../../core/queue/dead-letters/store.js';
@@ -97,7 +98,7 @@ export class IndexSync {
       return state?.messages ?? 0;
     };
     const depths = await Promise.all(queues.filter((queue) => !this.#missing.has(queue)).map(depthOf));
-    return depths.reduce((sum, depth) => sum + depth, 0) - (await letters.count());
+    return sum(depths) - (await letters.count());
   }
 
   /** All dead-letter queues that the registry or the index knows. */

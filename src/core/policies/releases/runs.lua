@@ -1,4 +1,4 @@
--- Reads a page of the unfinished runs of a release. Removes the entries of runs that an earlier version has ended.
+-- Reads a page of the unfinished runs of a release. Removes the entries of runs that versions before 0.5 ended.
 --
 -- ARGV[3..]: release, cursor, the size of a page
 -- Reply: next cursor, {{id, capability}, ...}

@@ -1,4 +1,4 @@
--- Compares the recorded tenants with the index, which earlier versions change without them. Forgets the tenants of
+-- Compares the recorded tenants with the index, which versions before 0.2 changed alone. Forgets the tenants of
 -- dead letters that are gone.
 --
 -- ARGV[4..]: ids

@@ -1,6 +1,6 @@
 -- The indexes and counts that are derived from dead letters. entries.ts describes the entries of one.
 --
--- Invariant: they are the sum of the entries in KEY.letterEntries. Earlier versions add and remove dead letters without
+-- Invariant: they are the sum of the entries in KEY.letterEntries. 0.6.0 adds and removes dead letters without
 -- their entries, which load.lua detects.
 
 -- @include core/queue/task/common

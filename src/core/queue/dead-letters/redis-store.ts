@@ -192,7 +192,7 @@ export class RedisDeadLetterStore implements DeadLetterStore {
     return callStore('linkedRuns', () => this.#redis.smembers(this.#keys.linkedRuns));
   }
 
-  /** The newest are read too, since the numbers are equal if an earlier version has replaced one dead letter with another. */
+  /** The newest are read too, since the numbers are equal if 0.6.0 has replaced one dead letter with another. */
   async #checkEntries(): Promise<void> {
     const newest = await callStore('letters', () => this.#redis.zrevrange(this.#keys.letters, 0, SPOT_CHECKS - 1));
     if ((await this.#read(newest.length === 0 ? [''] : newest)).hasWrongEntries) await this.recount();
@@ -226,7 +226,7 @@ export class RedisDeadLetterStore implements DeadLetterStore {
     const stored = await callStore('refusal', () => this.#redis.hgetall(refusals(id)));
     const ids = Object.keys(stored);
     if (ids.length === 0) return undefined;
-    // An earlier version removes a dead letter and its tenant, but not its refusal.
+    // Versions before 0.6 removed a dead letter and its tenant, not its refusal.
     const tenants = await callStore('refusal', () => this.#redis.hmget(letterTenants, ...ids));
     return newestOf(ids.filter((_, i) => tenants[i] !== null).map((letter) => JSON.parse(stored[letter]!) as Refusal));
   }
@@ -235,7 +235,7 @@ export class RedisDeadLetterStore implements DeadLetterStore {
     return ids.length === 0 ? [] : (await this.#read(ids)).letters;
   }
 
-  /** Also adds the entries of dead letters that an earlier version has indexed. */
+  /** Also adds the entries of dead letters indexed before 0.7. */
   async #read(ids: readonly string[]): Promise<{ letters: DeadLetter[]; hasWrongEntries: boolean }> {
     const [loaded, differs] = await this.#run<[[text: string, tenant: string, lacksEntries: number][], number]>(
       'load',
@@ -257,7 +257,7 @@ export class RedisDeadLetterStore implements DeadLetterStore {
     const { letters, letterTenants } = this.#keys;
     const check = (ids: readonly string[]) => this.#run<[unknown: string[], difference: number]>('checkTenants', ids);
     const newest = (last: number) => callStore('letters', () => this.#redis.zrevrange(letters, 0, last));
-    // Counts alone are equal if an earlier version has removed one dead letter and added another.
+    // Counts alone are equal if version 0.1 has removed one dead letter and added another.
     const [unknown, difference] = await check(await newest(BATCH - 1));
     if (unknown.length === 0 && difference === 0) return;
     const scan = (cursor: string) =>

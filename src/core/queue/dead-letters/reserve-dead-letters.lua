@@ -19,7 +19,7 @@ end
 for _, id in ipairs(redis.call('ZRANGEBYSCORE', burying, '-inf', now, 'LIMIT', 0, max)) do
   local task = HMGET(KEY.task(id), TASK.state, TASK.deaths, TASK.retired_by, TASK.in_run, TASK.capability)
   if task.state == 'dead' then
-    -- An agent of an earlier version has not done this.
+    -- An agent of 0.6.0 has not done this.
     index_outcome(id, task, true)
     redis.call('ZADD', burying, now + DISPATCH_MS, id)
     found[#found + 1] = { id, tonumber(task.deaths) or 1, task.retired_by and 1 or 0 }

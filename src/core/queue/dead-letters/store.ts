@@ -112,7 +112,7 @@ export interface DeadLetterStore {
   find(id: string): Promise<DeadLetter | undefined>;
   /** The newest dead letter that was published under this id. It needs no permission to read dead letters. */
   refusal(id: string): Promise<Refusal | undefined>;
-  /** The dead letters that an earlier version indexed without their tenants, in pages. `keep` records those. */
+  /** The dead letters that version 0.1 indexed without their tenants, in pages. `keep` records those. */
   unattributed(): AsyncIterable<readonly DeadLetter[]>;
   /** Of all queues, or of one. */
   count(queue?: string): Promise<number>;
@@ -120,7 +120,7 @@ export interface DeadLetterStore {
   tallies(query: TallyQuery): Promise<readonly Tally[]>;
   /** The runs whose dead letters other tasks may await or supersede. A standalone task is a run of its own. */
   linkedRuns(): Promise<readonly string[]>;
-  /** Reads all dead letters, which corrects the counts for those that are invalid, or that an earlier version changed. */
+  /** Reads all dead letters, which corrects the counts for those that are invalid, or that 0.6.0 changed. */
   recount(): Promise<void>;
   /** The queues of all dead letters ever indexed. */
   queues(): Promise<readonly string[]>;

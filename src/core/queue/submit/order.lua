@@ -53,7 +53,7 @@ end
 
 local function give_turn(key, ready)
   local head = head_of(key)
-  -- An earlier version ends a task without removing it.
+  -- Format 1 ends a task without removing it.
   while head and is_gone(head, key) do
     redis.call('ZREM', KEY.orderQueue(key), head)
     head = head_of(key)

@@ -163,7 +163,7 @@ export const isSameTask = (stored: string, again: NewTask, stated: Stated): bool
 
 /**
  * The fields in which `again` differs from the stored body. Fields added by Muster are ignored, as is event_source if
- * the stored body lacks it, because earlier versions did not store it.
+ * the stored body lacks it, as those before format 1 do.
  */
 export function differingFields(stored: string, again: NewTask, stated: Stated): string[] {
   const [known, given] = [stored, again.body].map((body) => JSON.parse(body) as TaskMessage) as [

@@ -1,7 +1,7 @@
 // Converts `delay_ms` and `deadline_ms` to times on the store's clock, which is the clock that compares them.
 //
 // The digest of a submission keeps the durations, so a repeated call matches. The stored task has only the times, so a
-// replay, a recovery and an agent of an earlier release treat it like any other.
+// replay and a recovery treat it like any other.
 
 import { InvalidInput } from '../../../base/errors/errors.js';
 import type { TaskSpec } from '../../tasks/contract.js';

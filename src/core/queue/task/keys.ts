@@ -337,10 +337,10 @@ export const EPOCH = defineHash('EPOCH', {
   partitions: number('parts', 'number of partitions that new runs may be spread over; default 1'),
   lossy_until: time('lossy', 'ms until which new work is refused, because a server would lose it'),
   lossy_cause: text('why', 'the cause of that, and the command that repairs it'),
-  has_tenant_indexes: flag('tix', '1: the runs of earlier versions were added to the indexes by tenant'),
+  has_tenant_indexes: flag('tix', '1: the runs stored before 0.2 were added to the indexes by tenant'),
   has_dead_index: flag(
     'dix',
-    '1: the runs of earlier versions were added to the indexes of runs with dead tasks and outcomes',
+    '1: the runs stored before 0.7 were added to the indexes of runs with dead tasks and outcomes',
   ),
   retention_proposals: json('keep', 'JSON; manager -> its retention settings. The longest periods apply'),
   retention_ms: number('keep_ms', 'the longest MUSTER_RETENTION_MS among them, for scripts'),

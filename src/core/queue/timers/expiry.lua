@@ -193,7 +193,7 @@ local function delete_run(id, run)
       KEY.reviving(id)
     )
     redis.call('ZREM', KEY.releasing, id)
-    -- The entry remains if an earlier version ended the run.
+    -- Versions before format 1 left the entries of ended runs.
     redis.call('HDEL', KEY.underway, id)
   else
     visited = visited + 1

@@ -21,7 +21,7 @@ export async function decisionAbout(
 ): Promise<Decision> {
   const { by: actor, action, object, reason } = given;
   const task = id === undefined ? undefined : await taskOf(tasks, id);
-  // A task that an earlier version stored has no copy of its run's labels.
+  // A task of format 1 has no copy of its run's labels.
   const run = task === undefined || task.key === '' ? undefined : await tasks.findRun(task.run);
   const subject = task && { ...task, labels: { ...task.labels, ...run?.labels } };
   const details = { ...given.details, ...detailsOf(given, subject) };

@@ -84,7 +84,7 @@ async function readEntries(
       const approvals = asked.map(({ key }) => key);
       const risks = approvals.length === 0 ? [risk] : asked.map((one) => one.risk);
       const [since, id] = last.split(' ') as [string, string];
-      // A task that an earlier version stored has no copy of its run's labels.
+      // A task of format 1 has no copy of its run's labels.
       const [own, ofRun] = JSON.parse(labels);
       tasks.push({
         id,

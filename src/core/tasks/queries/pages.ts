@@ -29,7 +29,7 @@ type Bounds = Pick<PageFilter, 'since' | 'until' | 'root' | 'labels' | 'sourceId
 };
 
 /**
- * The tenant, if its index can be used. Until a manager has indexed the runs of earlier versions, a list must scan all
+ * The tenant, if its index can be used. Until a manager has indexed the runs stored before 0.2, a list must scan all
  * runs instead. It must not stop early then, since its cursor would name the run of another tenant.
  */
 export async function indexedTenant(

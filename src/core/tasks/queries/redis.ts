@@ -1,6 +1,6 @@
 // The read-only methods of the Redis TaskStore.
 
-import { countOf } from '../../../base/counts.js';
+import { countOf, sum } from '../../../base/counts.js';
 import { cursorPages } from '../../../base/cursor-pages.js';
 import { inBatches } from '../../../base/in-batches.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
@@ -256,7 +256,7 @@ export function taskQueries(connection: TaskConnection) {
     return ids !== undefined && ids.length <= MAX_INDEXED ? new Set(ids) : undefined;
   }
 
-  /** Until a manager has indexed the runs of earlier versions, none can be used. */
+  /** Until a manager has indexed the runs stored before 0.7, none can be used. */
   async function indexesOfEnds(filter: PageFilter): Promise<string[]> {
     const indexes = hasOnly(filter, 'dead') && filter.forRepair !== true ? [keys.deadRuns] : [];
     if (filter.withOutcomes && filter.capability !== undefined) indexes.push(keys.outcomeRuns(filter.capability));
@@ -538,7 +538,7 @@ export function taskQueries(connection: TaskConnection) {
         for (const priority of PRIORITY_CLASSES) pipeline.zcard(keys.ready(priority));
         for (const instance of instances) pipeline.scard(keys.held(instance));
         const [timers, p0, p1, p2, p3, ...held] = (await replies(pipeline)) as number[];
-        return { ready: [p0!, p1!, p2!, p3!], timers: timers!, running: held.reduce((sum, count) => sum + count, 0) };
+        return { ready: [p0!, p1!, p2!, p3!], timers: timers!, running: sum(held) };
       });
     },
 
@@ -548,7 +548,7 @@ export function taskQueries(connection: TaskConnection) {
         // Scan in pages, so that 100,000 runs do not block Redis.
         for await (const entries of cursorPages((cursor) => redis.hscan(keys.underway, cursor, 'COUNT', 1000))) {
           const runs = entries.filter((_, i) => i % 2 === 0);
-          // Processes of the previous version do not remove ended runs from this hash.
+          // Versions before format 1 left ended runs in this hash.
           const [over, known] = await Promise.all(
             [keys.retention, keys.runs].map((index) => redis.zmscore(index, runs)),
           );

@@ -124,7 +124,7 @@ export interface TaskCount {
 export const PAGE_BYTES = 4_194_304;
 
 export interface PagedTask extends Task {
-  /** Orders the standalone tasks of one ms. Unset if their ids do that, or if an earlier version stored them. */
+  /** Orders the standalone tasks of one ms. Unset if their ids do that, or if they were stored before 0.6. */
   readonly arrival?: number | undefined;
   /** See NewTask. */
   readonly isHeld?: boolean | undefined;

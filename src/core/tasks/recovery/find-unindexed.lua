@@ -1,4 +1,4 @@
--- Adds the tasks of earlier versions to `approvals` and, if they are limited or blocked, to the backlog, and
+-- Adds the tasks stored before 0.7 to `approvals` and, if they are limited or blocked, to the backlog, and
 -- indexes their outcomes. Finds the tasks that are missing from another index of runs, and the budgets still in use.
 --
 -- ARGV[4..]: task ids

@@ -1,5 +1,5 @@
-// Completes the indexes of the task store. Entries are missing if an earlier version stored the task, or a Redis user
-// without access to the index. They are left over if an earlier version deleted the task.
+// Completes the indexes of the task store. Entries are missing if a version before 0.7 stored the task, or a Redis
+// user without access to the index. They are left over if such a version deleted it.
 import { splitTaskId } from '../../../base/names.js';
 import { writeAll } from '../../../base/redis/commands.js';
 import { loadScript } from '../../../base/redis/script.js';

@@ -62,7 +62,7 @@ export type RecountAnswer = 'counted' | 'moved';
 /** The repair methods of TaskStore. */
 export interface TaskRepair {
   /**
-   * Adds missing tasks to the indexes by approval, root and label, such as those that an earlier version stored. Scans
+   * Adds missing tasks to the indexes by approval, root and label, such as those stored before 0.7. Scans
    * all tasks in small batches, and resolves to the number added. `onBudgets` receives the roots whose budgets have
    * unfinished tasks, if budgets can expire in this store.
    */

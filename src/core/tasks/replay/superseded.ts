@@ -8,7 +8,7 @@
 // A caller whose input was edited has given up the tasks that it started with the old input.
 //
 // The dead task is not marked. The result follows from the tasks above it, so it covers tasks that die later and data of
-// earlier releases, and a task is wanted again if its workflow returns to that step. The store checks in the redrive
+// every format, and a task is wanted again if its workflow returns to that step. The store checks in the redrive
 // that none of those tasks has acted since it was read.
 
 import { splitTaskId } from '../../../base/names.js';

@@ -22,7 +22,7 @@ export async function dependenciesOf(
   const results: Record<string, unknown> = Object.create(null);
   const inRun = Object.entries(await tasks.dependencies(id));
   for (let [key, outcome] of inRun.length > 0 ? inRun : await namedInMessage(tasks, id, instance)) {
-    // The store has marked the task already, unless a repair or an earlier version released it.
+    // The store has marked the task already, unless a repair or format 1 released it.
     const mark = markOfResult(outcome);
     if (mark !== undefined) await onUntrusted?.(mark);
     if (outcome.output_blob !== undefined)

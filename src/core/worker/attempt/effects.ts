@@ -190,7 +190,7 @@ function encode(value: unknown, what: string): string {
   return TYPED + JSON.stringify(encoded);
 }
 
-/** Adds a field to one of the two forms that are objects. Earlier releases ignore it. */
+/** Adds a field to one of the two forms that are objects. Absent before 0.2. */
 function withFiles(stored: string, files: SavedFiles | undefined): string {
   if (files === undefined) return stored;
   if (!isObjectForm(stored)) return TYPED + JSON.stringify({ files, output: JSON.parse(stored) });

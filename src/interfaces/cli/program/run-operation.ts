@@ -19,7 +19,7 @@ export async function runOperation(
   if (operation.needs === 'stores') return show(output, operation, given, await invoke(operation, given));
   const { capabilities } = operation;
   await withClient(async (client) => {
-    const answer = await perform(operation, { ...cliCaller(client), idempotencyKey }, given);
+    const answer = await perform(operation, cliCaller(client, idempotencyKey), given);
     if (capabilities !== undefined) await warnIfNoAgent(output, client, capabilities(given));
     show(output, operation, given, answer);
   });

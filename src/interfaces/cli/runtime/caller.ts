@@ -4,8 +4,8 @@ import { currentActor } from '../../../core/journal/actor.js';
 import { type Caller, type Operation, perform, type StoreQuery } from '../../operations/operation.js';
 import { withClient, withStores } from './connections.js';
 
-export function cliCaller(client: Client): Caller {
-  return { client, actor: currentActor(client.instance.config) };
+export function cliCaller(client: Client, idempotencyKey?: string): Caller {
+  return { client, actor: currentActor(client.instance.config), idempotencyKey };
 }
 
 /** Connects to the servers that the operation needs, performs it, and disconnects. */

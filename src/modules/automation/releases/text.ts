@@ -1,8 +1,9 @@
 // Describes a release for people. The CLI and the dashboard share these pure functions.
+import { sum } from '../../../base/counts.js';
 import type { MoveReport, Release, Side, Stay } from './contract.js';
 
 const tasks = (count: number): string => `${count.toLocaleString('en-US')} ${count === 1 ? 'task' : 'tasks'}`;
-const total = (counts: object): number => Object.values(counts).reduce((sum, count) => sum + count, 0);
+const total = (counts: object): number => sum(Object.values(counts));
 
 function roleText({
   status,

@@ -297,7 +297,7 @@ export class RedisTrees {
   }
 }
 
-/** A tree that an earlier version archived does not name the indexes of its tenants, deaths and outcomes. */
+/** A tree archived before 0.7 may not name the indexes of its tenants, deaths and outcomes. */
 function withAllIndexes(runs: readonly RunLine[], tasks: WholeTree['tasks']): RunLine[] {
   const stored = new Map(tasks.map(({ id, fields }) => [id, fields]));
   return runs.map((run) => {

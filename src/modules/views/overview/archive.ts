@@ -1,4 +1,5 @@
 // Tells an operator that finished work is not leaving Redis.
+import { sum } from '../../../base/counts.js';
 import type { OverviewStores } from './ports.js';
 import type { ServerProblem } from './server-rules.js';
 
@@ -7,7 +8,7 @@ const TOLERATED_MS = 60_000;
 
 export async function archiveProblems({ archives = [] }: Pick<OverviewStores, 'archives'>): Promise<ServerProblem[]> {
   const counts = await Promise.all(archives.map((archive) => archive.overdue(TOLERATED_MS)));
-  const overdue = counts.reduce((sum, count) => sum + count, 0);
+  const overdue = sum(counts);
   if (overdue === 0) return [];
   return [
     {

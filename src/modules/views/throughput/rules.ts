@@ -46,8 +46,8 @@ export function percentileMs(histogram: Iterable<readonly [number, number]>, per
 }
 
 /**
- * The stored format: '12 3 1 28:7 29:5 -4:0 f2:0'. The last parts are `toolErrors` and `fallen`. Earlier versions
- * read them as empty buckets, which is harmless.
+ * The stored format: '12 3 1 28:7 29:5 -4:0 f2:0'. The last parts are `toolErrors` (since 0.2) and
+ * `fallen`, in the form of empty buckets.
  */
 export function toText({ completed, dead, fallen, retried, toolErrors, durations }: Counts): string {
   const buckets = [...durations].map(([bucket, count]) => `${bucket}:${count}`);

@@ -1,5 +1,6 @@
 // Reads what rules/position.ts needs for a queued task: the counts of the backlog index, and a sample of durations.
 
+import { sum } from '../../../base/counts.js';
 import { toClass } from '../../../base/priority.js';
 import type { QueuedTasks } from '../../../core/policies/backlog/groups.js';
 import type { Ranked } from '../../../core/policies/releases/rules.js';
@@ -171,5 +172,5 @@ async function meanDuration(tasks: Tasks, capability: string, until?: number): P
   const completed = await recentlyCompleted(tasks, capability, until);
   const durations = completed.filter(({ attempt }) => attempt === 1).map(attemptMs);
   if (durations.length < Math.max(MIN_SAMPLES, completed.length / 2)) return undefined;
-  return durations.reduce((sum, ms) => sum + ms, 0) / durations.length;
+  return sum(durations) / durations.length;
 }

@@ -19,7 +19,7 @@ const URL_PATTERN = /\b[a-z][a-z0-9+.-]*:\/\/[^\s'"`<>)\]]+/gi;
 /** Colours, and advice that varies for one failure. */
 const IGNORED: readonly (readonly [RegExp, string])[] = [
   [/\u001b\[[0-9;]*m/g, ''],
-  // Earlier versions report PAYLOAD_TOO_LARGE without this sentence, and their dead letters belong in the same group.
+  // Format 1 reports PAYLOAD_TOO_LARGE without this sentence, and its dead letters belong in the same group.
   [/ Inputs and results can be larger if MUSTER_BLOBS names a blob store\./, ''],
   // A refusal is the same failure before and after its task has begun. See attempt/begun-work.ts.
   [/( is not valid: .*?) Any finished steps stand, .*/s, '$1 Nothing was done with it; correct it and send it again.'],

@@ -28,7 +28,7 @@ export function negotiatedFindings(version: string, channelMax: number, needs: N
     found.push({ check, level: 'note', cause, effect });
   }
   const [major = 0, minor = 0] = version.split('.').map(Number);
-  // Earlier versions have none of these settings.
+  // RabbitMQ before 3.13 has none of these settings.
   if (major > 3 || minor >= 13 || Number.isNaN(major))
     found.push(
       notChecked(

@@ -173,7 +173,7 @@ export async function scheduleRun(output: Output, words: Args, options: Options)
   const name = nameOf(words);
   const idempotencyKey = text(options, 'idempotencyKey');
   return withClient(async (client) => {
-    const { id } = await perform(runSchedule, { ...cliCaller(client), idempotencyKey }, { name });
+    const { id } = await perform(runSchedule, cliCaller(client, idempotencyKey), { name });
     output.result({ id }, () => id);
   });
 }

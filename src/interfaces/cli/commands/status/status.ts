@@ -1,5 +1,6 @@
 // `muster status`: problems that need attention, the commands that fix them, and the fleet's load.
 
+import { sum } from '../../../../base/counts.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count } from '../../../../base/wording.js';
 import { APPROXIMATE_COUNTS } from '../../../../core/policies/backlog/store.js';
@@ -19,7 +20,7 @@ export async function status(output: Output): Promise<void> {
 
 function linesOf(seen: Overview): string[] {
   const { total, needs, more, capabilities, idle } = seen;
-  const left = Object.values(more).reduce((sum, one) => sum + one, 0);
+  const left = sum(Object.values(more));
   return [
     total === 0 ? 'Nothing needs attention.' : `${count(total, 'item')} ${total === 1 ? 'needs' : 'need'} attention.`,
     fleetLine(seen),
@@ -68,15 +69,14 @@ function needLines({ kind, title, detail, note, since, last_at, until, command }
 }
 
 function capabilityTable(capabilities: readonly CapabilityState[], nowMs: number): string[] {
-  const sum = (counts: readonly number[]): string => String(counts.reduce((total, count) => total + count, 0));
   const rows = capabilities.map((one) => [
     one.capability,
     `${one.waiting}${one.waiting_is_more === true ? '+' : ''}${andLimited(one)}`,
     String(one.busy),
     String(one.slots),
     String(one.agents),
-    sum(one.completed),
-    sum(one.dead),
+    String(sum(one.completed)),
+    String(sum(one.dead)),
     String(one.last_minute),
     one.typical_ms === undefined ? '-' : formatDuration(one.typical_ms),
     one.waiting_since === undefined ? '-' : formatDuration(msSince(one.waiting_since, nowMs)),

@@ -24,7 +24,7 @@ export async function threadOpen(output: Output, [subject]: Args, options: Optio
   const about = { task: text(options, 'task'), ticket: text(options, 'ticket') };
   const given = checked(openThread, { subject, with: options.with, ...about }, 'The thread');
   return withStartingClient(output, options, async (client) => {
-    const caller = { ...cliCaller(client), idempotencyKey: text(options, 'idempotencyKey') };
+    const caller = cliCaller(client, text(options, 'idempotencyKey'));
     const thread = await perform(openThread, caller, given);
     output.result(thread, () => thread.id);
   });
@@ -35,7 +35,7 @@ export async function threadSend(output: Output, [thread, words]: Args, options:
   const typed = { thread, text: words, to: text(options, 'to'), type: text(options, 'type'), metadata };
   const given = checked(sendMessage, typed, 'The message');
   return withClient(async (client) => {
-    const caller = { ...cliCaller(client), idempotencyKey: text(options, 'idempotencyKey') };
+    const caller = cliCaller(client, text(options, 'idempotencyKey'));
     const message = await perform(sendMessage, caller, given);
     output.result(message, () => message.id);
   });

@@ -27,7 +27,7 @@ export async function voteOpen(output: Output, words: Args, options: Options): P
     'The vote',
   );
   return withStartingClient(output, options, async (client) => {
-    const caller = { ...cliCaller(client), idempotencyKey: text(options, 'idempotencyKey') };
+    const caller = cliCaller(client, text(options, 'idempotencyKey'));
     const vote = await perform(openVote, caller, given);
     if (options.wait !== true) {
       output.result(vote, () => vote.id);

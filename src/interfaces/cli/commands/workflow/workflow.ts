@@ -48,7 +48,7 @@ export async function workflowStart(output: Output, [word, given]: Args, options
   const root = readRootOptions(options);
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
   return withStartingClient(output, options, async (client) => {
-    const caller = { ...cliCaller(client), ...(idempotencyKey && { idempotencyKey }) };
+    const caller = cliCaller(client, idempotencyKey || undefined);
     const started = await perform(startWorkflow, caller, {
       type,
       tenant: client.callerContext.tenant,
@@ -218,7 +218,7 @@ export async function workflowFork(output: Output, [id, step = '']: Args, option
   const idempotencyKey = text(options, 'idempotencyKey');
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
   return withClient(async (client) => {
-    const caller = { ...cliCaller(client), ...(idempotencyKey && { idempotencyKey }) };
+    const caller = cliCaller(client, idempotencyKey || undefined);
     const started = await perform(forkWorkflow, caller, given);
     const task = await client.task(started.workflow_id);
     await warnIfNoAgent(output, client, task === undefined ? [] : [task.capability]);

@@ -1,6 +1,6 @@
 // Estimates how many tasks start before a queued one, by the order of turns.ts, and how long they take. It assumes that
 // the fleet stays as it is, and that no more urgent work arrives.
-import { addCount } from '../../../../base/counts.js';
+import { addCount, sum } from '../../../../base/counts.js';
 import type { QueuedTasks } from '../../../../core/policies/backlog/groups.js';
 import type { Requirements } from '../../../../core/policies/routing/fitting.js';
 import { type AgentRecord, isProcessOf, offers } from '../../../../core/registry/contract.js';
@@ -39,7 +39,7 @@ export function countAhead(ready: readonly Queued[], own: QueuedTask): [number, 
 /** By capability. Fractions stand for tasks that other agents may take instead. */
 export type TasksAhead = ReadonlyMap<string, number>;
 
-export const totalOf = (counts: TasksAhead): number => [...counts.values()].reduce((sum, count) => sum + count, 0);
+export const totalOf = (counts: TasksAhead): number => sum([...counts.values()]);
 
 export const canRun = (agent: AgentRecord, task: Pick<QueuedTask, 'capability' | 'assignedTo'>): boolean =>
   offers(agent, task.capability) && (task.assignedTo === undefined || isProcessOf(agent, task.assignedTo));

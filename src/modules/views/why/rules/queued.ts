@@ -1,6 +1,7 @@
 // Explains why a ready task is not running: the state of the agents that could run it, and how many tasks are ahead.
 // Part of why.ts.
 
+import { sum } from '../../../../base/counts.js';
 import { describeError } from '../../../../base/errors/describe.js';
 import { mapValues } from '../../../../base/objects.js';
 import { PRIORITIES } from '../../../../base/priority.js';
@@ -257,7 +258,7 @@ function withoutQueue(snapshot: QueueSnapshot, { free, full }: Fleet): Cause | u
 
 function inQueue(snapshot: QueueSnapshot, fleet: Fleet): Cause {
   const { task, ahead } = snapshot;
-  const total = ahead.byClass.reduce((sum, n) => sum + n, 0);
+  const total = sum(ahead.byClass);
   const all = Object.values(fleet).reduce((sum: number, group: readonly AgentRecord[]) => sum + group.length, 0);
   const who = `${count(all, 'agent')} offer${all === 1 ? 's' : ''} '${task.capability}', ${describeFleet(fleet)}`;
   const classes = ahead.byClass.map((n, i) => (n === 0 ? '' : `${n.toLocaleString('en-US')} ${PRIORITIES[i]}`));
@@ -333,7 +334,7 @@ function factsOf(
     capability: task.capability,
     priority: task.priority,
     ahead: { P0: ahead.byClass[0], P1: ahead.byClass[1], P2: ahead.byClass[2], P3: ahead.byClass[3] },
-    ahead_total: ahead.byClass.reduce((sum, n) => sum + n, 0),
+    ahead_total: sum(ahead.byClass),
     ahead_is_lower_bound: ahead.atLeast,
     agents: mapValues(fleet, (agents) => (agents as readonly AgentRecord[]).map((agent) => agent.agent_id)),
     paused: isPaused,
