@@ -1,11 +1,13 @@
 // The overview screen: current problems, their causes and the buttons that fix them.
 
 import { useEffect, useState } from 'preact/hooks';
+import { sum } from '../../base/counts.js';
 import { APPROXIMATE_COUNTS } from '../../core/policies/backlog/store.js';
 import { stateName } from '../../core/tasks/rules/state-names.js';
 import type { TaskDetails } from '../../modules/views/details/contract.js';
 import { taskRequests } from '../../modules/views/details/requests.js';
 import type { CapabilityState, Need, NeedKind, Overview } from '../../modules/views/overview/contract.js';
+import { fleetLine } from '../../modules/views/overview/fleet-line.js';
 import { recount } from './approvals/count.js';
 import {
   Action,
@@ -88,12 +90,8 @@ function headline({ total }: Overview): string {
   return total === 1 ? '1 item needs attention.' : `${total.toLocaleString('en')} items need attention.`;
 }
 
-function fleet({ agents, slots, finished_last_minute: finished }: Overview): string {
-  if (agents.online === 0) return 'No agent is online.';
-  const draining = agents.draining === 0 ? '' : ` (${agents.draining} draining)`;
-  const done = finished === undefined ? '' : `, ${count(finished, 'task')} finished in the last full minute`;
-  return `${count(agents.online, 'agent')} online${draining}, ${slots.busy} of ${count(slots.total, 'slot')} busy${done}.`;
-}
+const fleet = (overview: Overview): string =>
+  overview.agents.online === 0 ? 'No agent is online.' : fleetLine(overview);
 
 function Needs({ overview, reload }: { readonly overview: Overview; readonly reload: () => void }) {
   const [opened, setOpened] = useState<readonly NeedKind[]>([]);
@@ -381,8 +379,8 @@ const BAR = { width: 6, height: 22 };
 
 function Minutes({ completed, dead }: { readonly completed: readonly number[]; readonly dead: readonly number[] }) {
   const max = Math.max(1, ...completed.map((done, i) => done + (dead[i] ?? 0)));
-  const total = completed.reduce((sum, each) => sum + each, 0);
-  const died = dead.reduce((sum, each) => sum + each, 0);
+  const total = sum(completed);
+  const died = sum(dead);
   const words = `${count(total, 'task')} completed${died === 0 ? '' : `, ${died.toLocaleString('en')} failed`}`;
   const tall = (number: number): number => (number === 0 ? 0 : Math.max(2, (number / max) * BAR.height));
   return (

@@ -2,6 +2,7 @@
 
 import type { Redis } from 'ioredis';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
+import { pairs } from '../../../base/redis/fields.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
 import type { CoreKeys } from '../../catalog.js';
 import { EPOCH } from '../../queue/task/keys.js';
@@ -28,7 +29,7 @@ type Bounds = Pick<PageFilter, 'since' | 'until' | 'root' | 'labels' | 'sourceId
 };
 
 /**
- * The tenant, if its index can be used. Until a manager has indexed the runs of earlier versions, a list must scan all
+ * The tenant, if its index can be used. Until a manager has indexed the runs stored before 0.2, a list must scan all
  * runs instead. It must not stop early then, since its cursor would name the run of another tenant.
  */
 export async function indexedTenant(
@@ -184,7 +185,7 @@ async function* indexPages(
   for (let size = PAGE; ;) {
     const max = last?.at ?? from?.at ?? until ?? '+inf';
     const found = await redis.zrevrangebyscore(index, max, since ?? '-inf', 'WITHSCORES', 'LIMIT', 0, size);
-    const places = found.flatMap((run, i) => (i % 2 === 0 ? [{ run, at: found[i + 1]! }] : []));
+    const places = Array.from(pairs(found), ([run, at]) => ({ run, at }));
     const isLeft = (place: RunCursor): boolean =>
       (from === undefined || !isNewer(place, from)) && (last === undefined || isNewer(last, place));
     yield places.filter(isLeft);

@@ -1,6 +1,6 @@
 // The read-only methods of the Redis TaskStore.
 
-import { countOf } from '../../../base/counts.js';
+import { countOf, sum } from '../../../base/counts.js';
 import { cursorPages } from '../../../base/cursor-pages.js';
 import { inBatches } from '../../../base/in-batches.js';
 import { joinTaskId, splitTaskId } from '../../../base/names.js';
@@ -15,7 +15,7 @@ import { LOCKS_PLACE } from '../../policies/limits/uses.js';
 import { isConfirmed } from '../../queue/deliver/rules/outbox.js';
 import type { TaskConnection } from '../../queue/task/connection.js';
 import { EPOCH } from '../../queue/task/keys.js';
-import { MAX_LINKS, type RunCursor, type StoredHandoff, type TaskCursor } from '../../queue/task/lookup.js';
+import { MAX_LINKS, type RunCursor, type TaskCursor } from '../../queue/task/lookup.js';
 import { RUN_PATTERN } from '../../queue/task/rules/of-pattern.js';
 import { splitLines } from '../../queue/task/rules/tool-errors.js';
 import type { Expiring, Overdue } from '../../queue/timers/store.js';
@@ -37,6 +37,7 @@ import {
   searchedStrings,
   sharedTenant,
   toDependency,
+  toHandoffs,
   toOverdue,
   toPastAttempt,
   toRun,
@@ -255,7 +256,7 @@ export function taskQueries(connection: TaskConnection) {
     return ids !== undefined && ids.length <= MAX_INDEXED ? new Set(ids) : undefined;
   }
 
-  /** Until a manager has indexed the runs of earlier versions, none can be used. */
+  /** Until a manager has indexed the runs stored before 0.7, none can be used. */
   async function indexesOfEnds(filter: PageFilter): Promise<string[]> {
     const indexes = hasOnly(filter, 'dead') && filter.forRepair !== true ? [keys.deadRuns] : [];
     if (filter.withOutcomes && filter.capability !== undefined) indexes.push(keys.outcomeRuns(filter.capability));
@@ -329,16 +330,7 @@ export function taskQueries(connection: TaskConnection) {
 
     handoffs(id) {
       return query('handoffs', async () => {
-        const read = async (): Promise<StoredHandoff[]> => {
-          const stored = await redis.hgetall(keys.handoffs(id));
-          const numbers = Object.keys(stored).filter((name) => !name.endsWith(':answer'));
-          return numbers
-            .sort((a, b) => Number(a) - Number(b))
-            .map((number) => {
-              const answer = stored[`${number}:answer`];
-              return { request: stored[number]!, ...(answer === undefined ? {} : { answer }) };
-            });
-        };
+        const read = async () => toHandoffs(await redis.hgetall(keys.handoffs(id)));
         const found = await read();
         if (found.every(({ answer }) => answer !== undefined)) return found;
         // The same conditions as in answer-handoff.lua.
@@ -546,7 +538,7 @@ export function taskQueries(connection: TaskConnection) {
         for (const priority of PRIORITY_CLASSES) pipeline.zcard(keys.ready(priority));
         for (const instance of instances) pipeline.scard(keys.held(instance));
         const [timers, p0, p1, p2, p3, ...held] = (await replies(pipeline)) as number[];
-        return { ready: [p0!, p1!, p2!, p3!], timers: timers!, running: held.reduce((sum, count) => sum + count, 0) };
+        return { ready: [p0!, p1!, p2!, p3!], timers: timers!, running: sum(held) };
       });
     },
 
@@ -556,7 +548,7 @@ export function taskQueries(connection: TaskConnection) {
         // Scan in pages, so that 100,000 runs do not block Redis.
         for await (const entries of cursorPages((cursor) => redis.hscan(keys.underway, cursor, 'COUNT', 1000))) {
           const runs = entries.filter((_, i) => i % 2 === 0);
-          // Processes of the previous version do not remove ended runs from this hash.
+          // Versions before format 1 left ended runs in this hash.
           const [over, known] = await Promise.all(
             [keys.retention, keys.runs].map((index) => redis.zmscore(index, runs)),
           );
