@@ -6,6 +6,8 @@ const { releaseRoot } = require('../release.cjs');
 const { compared, inTurn } = require('../rounds.cjs');
 
 const RELEASES = ['66078be2f'];
+/** The target allows a difference of 5%, which is less than that between two rounds of one version. */
+const ROUNDS_FACTOR = 3;
 const [WIDTH, DEPTH] = [100, 20];
 
 /** Starts a fleet of each version. `measure` gets the stage and one client, and resolves to a rate and CPU times. */
@@ -16,6 +18,7 @@ const besideReleases = (figure, unit, measure) => async (world) => {
     ...Object.fromEntries(RELEASES.map((id) => [id, releaseRoot(id)])),
   };
   const sides = {};
+  const clients = [];
   for (const [version, root] of Object.entries(roots)) {
     const settings = { ...world.settings(`${figure}-${version}`), MUSTER_MAX_DESCENDANTS: 1_000_000 };
     const start = (role, ...args) =>
@@ -23,12 +26,14 @@ const besideReleases = (figure, unit, measure) => async (world) => {
     await start('manager');
     await start('agent', 'echo', ['bench-echo', 'bench-steps', 'bench-nothing'], { concurrency: 100 });
     const client = await start('client');
-    // Node optimizes code only after thousands of calls.
-    await client.ask('tasks', { window: 100, warmMs: 0, ms: world.span.warmMs + world.span.ms });
+    clients.push(client);
     sides[version] = () => measure(world, stage, client);
-    await sides[version]();
   }
-  const { others, ...answers } = await inTurn(world.rounds, stage, sides);
+  // Node optimizes code only after thousands of calls. All fleets warm up together, so that none has been idle for longer.
+  const warmUp = { window: 100, warmMs: 0, ms: 4 * (world.span.warmMs + world.span.ms) };
+  await Promise.all(clients.map((client) => client.ask('tasks', warmUp)));
+  for (const side of Object.values(sides)) await side();
+  const { others, ...answers } = await inTurn(ROUNDS_FACTOR * world.rounds, stage, sides);
   const rates = (version) => answers[version].map(({ rate }) => rate);
   return RELEASES.map((of) => {
     const cpu_us = { muster: cpuOf(answers.muster), raw: cpuOf(answers[of]) };
