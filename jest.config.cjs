@@ -56,8 +56,8 @@ const common = {
     '^@octokit/webhooks-methods$': '<rootDir>/node_modules/@octokit/webhooks-methods/dist-node/index.js',
     '^(\\.{1,2}/.*)\\.js$': '$1',
   },
-  // What `npm start` and `npm run docs` leave there has packages of its own.
-  modulePathIgnorePatterns: [`${ROOT_PATTERN}/.muster/`, `${ROOT_PATTERN}/site/`],
+  // What `npm start`, `npm run docs` and a running build leave there has packages of its own.
+  modulePathIgnorePatterns: [`${ROOT_PATTERN}/.muster/`, `${ROOT_PATTERN}/site/`, `${ROOT_PATTERN}/.dist-`],
 };
 
 /** Jest runs these only if a file of the project is selected. */

@@ -32,11 +32,10 @@ export function setPriority(scope: Scope, task: TaskHandle | string, priority: P
 }
 
 export async function cancelRun(scope: Scope, run: RunHandle | string): Promise<number> {
-  const { ports, taskCommands, pendingTasks } = scope.instance;
+  const { ports, taskCommands } = scope.instance;
   const id = runIdOf(run);
   await requireOwnWork(ports.tasks, scope.caller, { run: id });
-  return (await pendingTasks.orRelayed(id, () => scope.sent(taskCommands.trees.cancelRun(id, scope.identity))))
-    .cancelled;
+  return (await scope.onceStored(id, () => scope.sent(taskCommands.trees.cancelRun(id, scope.identity)))).cancelled;
 }
 
 export async function approveTask(scope: Scope, task: TaskHandle | string, options: ApproveOptions): Promise<boolean> {

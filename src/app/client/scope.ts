@@ -11,7 +11,7 @@ import { orSurvivor } from '../../core/queue/task/merged.js';
 import type { Origin } from '../../core/queue/task/origin.js';
 import type { RunHandle } from '../../core/tasks/client.js';
 import { isNotFound } from '../../core/tasks/pending.js';
-import { waitForIngest } from '../../modules/backlog/unstored.js';
+import { requireIngested } from '../../modules/backlog/unstored.js';
 import type { Instance } from '../instance.js';
 
 export const runIdOf = (run: Pick<RunHandle, 'id'> | string): string =>
@@ -71,17 +71,21 @@ export class Scope {
     return change.then((result) => dispatcher.sent().then(() => result));
   }
 
-  /** Also finds a task that is in the outbox, that was just published, or into which the id was merged. */
+  /** Like onceStored(), and also finds the task into which the id was merged. */
   withTask<T>(id: string, act: (id: string) => Promise<T>): Promise<T> {
-    const { ports, pendingTasks } = this.instance;
-    const change = () => orSurvivor(ports.tasks, id, act);
-    return pendingTasks.orRelayed(id, change).catch(async (error) => {
+    return this.onceStored(id, () => orSurvivor(this.instance.ports.tasks, id, act));
+  }
+
+  /** Changes a task or run, even if it is still in the outbox or was just published. */
+  onceStored<T>(id: string, change: () => Promise<T>): Promise<T> {
+    return this.instance.pendingTasks.orRelayed(id, change).catch(async (error) => {
       if (!isNotFound(error)) throw error;
-      // Since RabbitMQ 4.2.6, only an operator's login may inspect the managers' queues.
-      await waitForIngest(this.instance, undefined).catch((cause) => {
-        throw propertyOf(cause, 'code') === BrokerRefused.code ? error : cause;
+      const [ingest] = await Promise.allSettled([requireIngested(this.instance, `'${id}' may yet run unchanged`)]);
+      return change().catch((again) => {
+        // Since RabbitMQ 4.2.6, only an operator's login may inspect the managers' queues.
+        const isUndecided = ingest.status === 'rejected' && propertyOf(ingest.reason, 'code') !== BrokerRefused.code;
+        throw isUndecided && isNotFound(again) ? ingest.reason : again;
       });
-      return change();
     });
   }
 

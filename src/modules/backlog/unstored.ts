@@ -7,6 +7,7 @@ import { inBackground } from '../../base/async/service.js';
 import { ingestQueue, STORED_HEADER, submitQueue, unroutedQueue } from '../../base/bus/names.js';
 import type { Bus, QueueState } from '../../base/bus/port.js';
 import { INGEST_PREFETCH, ingestTopology } from '../../base/bus/topology.js';
+import { StoreUnreachable } from '../../base/errors/errors.js';
 import { type Cancel, sleep } from '../../base/time/clock.js';
 import type { CoreInstance } from '../../core/instance.js';
 import type { ControlCommand } from '../../core/messaging/requests/mailbox.js';
@@ -36,6 +37,15 @@ export async function waitForIngest(instance: CoreInstance, signal: AbortSignal 
   const left = await waitForManagers(instance, patience);
   // A task without a queue passes a manager twice, and a message may still have been on its way to one.
   return left.unstored > 0 ? left : waitForManagers(instance, patience);
+}
+
+/** Like waitForIngest(), but rejects with STORE_UNAVAILABLE if some are left. `so`: the consequence for the caller. */
+export async function requireIngested(instance: CoreInstance, so: string): Promise<void> {
+  if ((await waitForIngest(instance, undefined)).unstored > 0)
+    throw StoreUnreachable(
+      `No manager has read the latest published tasks, so ${so}`,
+      "check with 'muster status' that a manager runs, and repeat this",
+    );
 }
 
 async function waitForManagers(instance: CoreInstance, patience: Patience): Promise<NotIngested> {

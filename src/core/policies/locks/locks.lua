@@ -170,7 +170,7 @@ end
 local function is_recovering() return read_recovery().ends_at > now end
 
 -- Whether a ticket predates the last recovery and its instance has not confirmed it. Tasks are repaired separately
--- (rewind.ts, lost-claims.ts). Processes of an earlier version store no recovery number and never confirm, so their
+-- (rewind.ts, lost-claims.ts). Processes before format 2 store no recovery number and never confirm, so their
 -- tickets count until their lease expires. Task-owned tickets store no number either, because the task may be
 -- suspended.
 local function is_unconfirmed(t) return not t.together and t.recovery and tonumber(t.recovery) < read_recovery().number end

@@ -153,7 +153,7 @@ export async function openAgentQueues(
   await declareReturns(where, agentId, capabilities, 'once');
 }
 
-/** Adds taps to the queues of a capability, or to `only` these. Queues of format 1 to 3 may lack them. */
+/** Adds taps to the queues of a capability, or to `only` these. Queues of formats 1 and 2 lack them. */
 export async function tapQueues(
   { bus, prefix }: Pick<QueuePorts, 'bus' | 'prefix'>,
   capability: string,
@@ -163,7 +163,7 @@ export async function tapQueues(
   await bus.declare({ exchanges: [], queues: [], bindings: [], taps }, 'once');
 }
 
-/** Declares the address of an agent whose inbox exists. An inbox of format 1 to 3 may have only one binding. */
+/** Declares the address of an agent whose inbox exists. An inbox of formats 1 to 3 may have only one binding. */
 function openAddress({ bus, prefix }: QueuePorts, agentId: string): Promise<void> {
   return bus.declare({ ...agentAddress(prefix, agentId), bindings: inboxTopology(prefix, agentId).bindings }, 'once');
 }

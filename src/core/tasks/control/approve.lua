@@ -33,7 +33,8 @@ local MAX_SHORT_LIST = 16
 
 -- -> the asked key and one other open approval, and the list without that key | nil: the list is short or lacks the key
 local function among_many()
-  local requests = asked_key ~= '' and not is_final(task.state) and is_asking(task.approval) and stored_requests(id) or {}
+  local requests = asked_key ~= '' and not is_final(task.state) and is_asking(task.approval) and stored_requests(id)
+    or {}
   if #requests <= MAX_SHORT_LIST then return nil end
   local keys, rest, other = {}, {}, nil
   for _, request in ipairs(requests) do

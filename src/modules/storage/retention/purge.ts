@@ -1,4 +1,4 @@
-// Deletes finished work ahead of the retention policy, with the reviews that managers use. Needs no manager.
+// Deletes finished work ahead of the retention policy, with the reviews that managers use.
 
 import { taskQueue } from '../../../base/bus/names.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
@@ -8,6 +8,7 @@ import { sweepTrees } from '../../../core/queue/graph/cancellation/sweeper.js';
 import { offeredNames } from '../../../core/registry/contract.js';
 import { purgeHistories, recordEnds } from '../../../core/workflows/histories/expiry.js';
 import { reviewGraphs } from '../../../integrations/langgraph/graphs/sweeper.js';
+import { requireIngested } from '../../backlog/unstored.js';
 import { countLetters } from './old-letters.js';
 import type { RetentionHost } from './ports.js';
 import { releaseReferences } from './references.js';
@@ -53,6 +54,7 @@ export async function purge(
     onWait?.(waitMs);
     await sleep(clock, waitMs);
   }
+  if (!dryRun) await requireIngested(instance, 'nothing was deleted: a purged task could run again');
   for await (const step of steps(instance, { before, dryRun, drained: await drainedCapabilities(instance) })) {
     addCounts(report.deleted, step.deleted);
     addCounts(report.kept, step.kept);

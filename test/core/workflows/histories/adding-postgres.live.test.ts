@@ -132,7 +132,7 @@ describeWithPostgres('adding PostgreSQL', () => {
     await (await w.join('ann', offers)).stop();
     const client = await w.connect('client', withPostgres);
     // The agent joins afterwards: a history that has already begun in Redis gets no submission in PostgreSQL.
-    const { id } = await client.submit(offers[0]!, { name: 'mixed' });
+    const { id } = await client.submit('order', { name: 'mixed' });
     const old = await w.join('ann', offers);
     await eventually(
       () => client.task(id),

@@ -83,10 +83,25 @@ it('is incomplete while a frozen manager holds a published task, and reaches tha
   const frozen = await erase(A).finally(() => manager.signal('SIGCONT'));
   expect(frozen.status).toBe('incomplete');
   expect(frozen.problems).toContainEqual({
-    what: expect.stringContaining('has not stored'),
+    what: expect.stringContaining('No manager has read'),
     next: expect.stringContaining('muster status'),
   });
 
+  expect(await erase(A)).toMatchObject({ status: 'completed', counts: { tasks: 1 } });
+  expect(await placesWith(w, markerOf(A))).toEqual([[]]);
+}, 90_000);
+
+it('keeps a finished task while no manager has read its copy, from which it would run again', async () => {
+  w = await world();
+  await w.manager();
+  await w.join('ann', later);
+  await w.stopManagers();
+  const body = Buffer.from(JSON.stringify({ id: 'p', capability: 'later', tenant: A, parameters: inputOf(A) }));
+  await w.client.instance.ports.bus.publish({ exchange: `${w.prefix}.task`, routingKey: 'task.later.p2', body });
+  await w.until('task.completed', { task: 'p' });
+  expect(await erase(A)).toMatchObject({ status: 'incomplete', counts: { tasks: 0 } });
+
+  await w.manager();
   expect(await erase(A)).toMatchObject({ status: 'completed', counts: { tasks: 1 } });
   expect(await placesWith(w, markerOf(A))).toEqual([[]]);
 }, 90_000);

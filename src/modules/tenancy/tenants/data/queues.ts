@@ -11,7 +11,6 @@ import {
   lettersQueue,
   rescueQueue,
   resultQueue,
-  submitQueue,
   taskQueue,
   unroutedQueue,
 } from '../../../../base/bus/topology.js';
@@ -83,11 +82,11 @@ export async function visitQueues(visit: Visit, survey: Survey): Promise<Unreach
   return { unread, buffered };
 }
 
-/** Messages for managers have no tenant until a manager has processed them. */
+/** Messages for managers have no tenant until a manager has processed them. waitForIngest() counts the others. */
 async function reportUnprocessed({ instance: { ports, config }, problem }: Visit): Promise<void> {
   const prefix = config.MUSTER_PREFIX;
   const ttlMs = ingestTtlMs((await ports.retention.policy()).tasksMs);
-  for (const queue of [submitQueue(prefix), resultQueue(prefix), ingestQueue(prefix), ingestQueue(prefix, ttlMs)]) {
+  for (const queue of [resultQueue(prefix), ingestQueue(prefix, ttlMs)]) {
     const { messages = 0 } = (await ports.bus.inspect(queue)) ?? {};
     if (messages > 0)
       problem({

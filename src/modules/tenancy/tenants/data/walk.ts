@@ -36,12 +36,12 @@ export async function walkTenant(instance: TenantHost, tenant: string, visitor: 
   const visit: Visit = { ...visitor, instance, tenant, data, owns: new Ownership(tenant, ports.tasks, data[0]) };
   const { found, purpose } = visit;
   await checkStores(visit);
-  // A published task has no tenant until it is stored. Without a manager, visitQueues() reports it.
-  const hasManager = (await ports.agents.managers()).length > 0;
-  if ((await waitForIngest(instance, undefined)).unstored > 0 && hasManager)
+  // A published task has no tenant until it is stored.
+  const { unstored } = await waitForIngest(instance, undefined);
+  if (unstored > 0)
     visit.problem({
-      what: 'A manager has not stored all published tasks, and some may belong to the tenant',
-      next: "Check the managers with 'muster status', and repeat this",
+      what: 'No manager has read the latest published tasks, which may belong to the tenant',
+      next: "Check with 'muster status' that a manager runs, and repeat this",
     });
 
   await visitKeys(visit);
@@ -56,6 +56,8 @@ export async function walkTenant(instance: TenantHost, tenant: string, visitor: 
   if (purpose === 'erase')
     for (const store of ports.recoveries ?? []) await store.forget((await ports.schedules.now()) - QUIET_MS);
   const isSettled = survey === undefined ? () => true : await emptyQueues(visit, survey);
+  // A manager would store an erased task again from its copy, and it would run again.
+  if (purpose === 'erase' && unstored > 0) return survey!.tasks;
 
   await visitEvents(visit);
   await visitDeliveries(visit);
