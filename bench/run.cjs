@@ -11,6 +11,7 @@ const { build, installDependencies } = require('../scripts/install/prepare.cjs')
 
 installDependencies();
 if (build() !== 0) process.exit(1);
+const { Redis } = require('ioredis');
 const { startServices } = require('../dist/interfaces/local/services.js');
 const { table } = require('./table.cjs');
 const { Stage } = require('./stage.cjs');
@@ -69,6 +70,12 @@ function chosen() {
 
 const lineOf = (row) => `${JSON.stringify(row)}\n`;
 
+/** Rewriting an append-only file with gigabytes of earlier figures would stall the next one. */
+async function emptyRedis(url) {
+  const redis = new Redis(url);
+  await redis.flushall().finally(() => redis.disconnect());
+}
+
 async function main() {
   const wanted = chosen();
   const directory = mkdtempSync(join(tmpdir(), 'muster-bench-'));
@@ -109,6 +116,7 @@ async function main() {
         process.stderr.write(`${name}: ${error?.stack ?? error}\n`);
       }
       for (const stage of stages) await stage.stop();
+      await emptyRedis(redisUrl);
     }
   } finally {
     await services.stop();

@@ -71,7 +71,7 @@ async function race(world, stage, figure, sides, measure) {
     await measure(stage, side, count);
   }
   const rounds = Object.fromEntries(sides.map((side) => [side.name, () => measure(stage, side, count)]));
-  const { others, ...answers } = await inTurn(world.quick ? 2 : 3, stage, rounds);
+  const { others, ...answers } = await inTurn(world.quick ? 2 : world.rounds, stage, rounds);
   const rates = (name) => answers[name].map(({ rate }) => rate);
   return (name, baseline, of, target) =>
     compared({
