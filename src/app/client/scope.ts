@@ -11,7 +11,6 @@ import { orSurvivor } from '../../core/queue/task/merged.js';
 import type { Origin } from '../../core/queue/task/origin.js';
 import type { RunHandle } from '../../core/tasks/client.js';
 import { isNotFound } from '../../core/tasks/pending.js';
-import { requireIngested } from '../../modules/backlog/unstored.js';
 import type { Instance } from '../instance.js';
 
 export const runIdOf = (run: Pick<RunHandle, 'id'> | string): string =>
@@ -19,6 +18,9 @@ export const runIdOf = (run: Pick<RunHandle, 'id'> | string): string =>
 
 export const outbox = () =>
   require('../../modules/database/outbox/write.js') as typeof import('../../modules/database/outbox/write.js');
+
+const unstored = () =>
+  require('../../modules/backlog/unstored.js') as typeof import('../../modules/backlog/unstored.js');
 
 export class Scope {
   readonly instance: Instance;
@@ -80,7 +82,9 @@ export class Scope {
   onceStored<T>(id: string, change: () => Promise<T>): Promise<T> {
     return this.instance.pendingTasks.orRelayed(id, change).catch(async (error) => {
       if (!isNotFound(error)) throw error;
-      const [ingest] = await Promise.allSettled([requireIngested(this.instance, `'${id}' may yet run unchanged`)]);
+      const [ingest] = await Promise.allSettled([
+        unstored().requireIngested(this.instance, `'${id}' may yet run unchanged`),
+      ]);
       return change().catch((again) => {
         // Since RabbitMQ 4.2.6, only an operator's login may inspect the managers' queues.
         const isUndecided = ingest.status === 'rejected' && propertyOf(ingest.reason, 'code') !== BrokerRefused.code;

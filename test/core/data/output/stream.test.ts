@@ -1,6 +1,8 @@
 // context.emit() and client.stream(), in memory on virtual time.
+
 import { z } from 'zod';
 import { MAX_CHUNK_BYTES } from '../../../../src/core/data/output/contract.js';
+import { GRACE_MS } from '../../../../src/core/queue/attempt/grace.js';
 import type { Context } from '../../../../src/core/worker/attempt/context.js';
 import { agent, capability, type Offer, workflow } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
@@ -249,7 +251,7 @@ describe('a workflow', () => {
       async (_, { step, context: { emit, attempt } }) => {
         const book = async () => {
           await emit(`booking ${attempt}`);
-          if (attempt === 1) await pause(1100);
+          if (attempt === 1) await pause(GRACE_MS + 1100);
         };
         await step('book', book, { undo: () => undefined });
       },
