@@ -49,13 +49,13 @@ const untilClosed = (s: Stage) =>
     { withinMs: 90_000 },
   );
 
-/** A page that has run the tool sends its result. */
+/** The recorded page has taken the call, so this one is told of the delay. It may still send the result. */
 async function sendsSeat(s: AfterUpgrade): Promise<void> {
   const { messages } = await untilClosed(s);
   const { toolCallId } = Object(messages.at(-1)!.parts.findLast(({ type }) => type === 'tool-seat'));
   const tab = openTab(routeOf(s));
   try {
-    await tab.shows(/^lookUp seat/, /tool-seat input-available$/);
+    await tab.shows(/^lookUp seat/, /tool-seat input-available \| data-delay$/);
     await tab.chat.addToolOutput({ tool: 'seat', toolCallId, output: '1A' });
     await tab.chat.sendMessage();
     await tab.shows(/^lookUp seat/, /tool-seat output-available \| lookUp done, 1A$/);
