@@ -2,13 +2,15 @@
 // burst, the manager therefore reads the copies of published tasks late, and then finds most of their tasks stored.
 //
 // RabbitMQ does not tell a consumer how old a message is. So the manager counts the copies at intervals, and reads each
-// one interval after it was first counted. Invariant: a copy is held back for at most two intervals in total.
+// one interval after it was first counted, or four while the agents keep up. Invariant: a copy is held back for at most
+// five intervals in total.
 
 import { reportFailure } from '../../base/async/service.js';
 import { INGEST_PREFETCH } from '../../base/bus/topology.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { Instance } from '../instance.js';
 
+const MAX_INTERVALS = 5;
 /** This many copies in one interval are a burst. */
 const BURST = INGEST_PREFETCH;
 /** Longer than a repair waits for the ingest queue. */
@@ -16,6 +18,8 @@ const SUSPENDED_MS = 60_000;
 const ALL = Number.POSITIVE_INFINITY;
 
 export class HeadStart {
+  /** Whether an agent had stored the task of the latest copy that was read. Otherwise, later tasks probably wait too. */
+  areAgentsAhead = false;
   readonly #instance: Pick<Instance, 'ports' | 'emitter'>;
   readonly #queue: string;
   readonly #intervalMs: number;
@@ -31,15 +35,15 @@ export class HeadStart {
   #suspendedUntil = Number.NEGATIVE_INFINITY;
   #cancelTimer: Cancel | undefined;
 
-  constructor(instance: Pick<Instance, 'ports' | 'emitter'>, queue: string, intervalMs: number) {
+  constructor(instance: Pick<Instance, 'ports' | 'emitter'>, queue: string, maxMs: number) {
     this.#instance = instance;
     this.#queue = queue;
-    this.#intervalMs = intervalMs;
+    this.#intervalMs = maxMs / MAX_INTERVALS;
   }
 
   /** Call it when a copy arrives. Resolves when the copy may be read, in the order of the calls. */
   wait(): Promise<void> {
-    if (this.#released === ALL && this.#isBurst()) this.#nextInterval(this.#arrived, 0);
+    if (this.#released === ALL && this.#isBurst()) this.#nextInterval(this.#arrived, []);
     const copy = ++this.#arrived;
     return copy <= this.#released ? Promise.resolve() : new Promise((release) => this.#held.push({ copy, release }));
   }
@@ -64,17 +68,26 @@ export class HeadStart {
     return this.#arrived - this.#counted >= BURST && now >= this.#suspendedUntil;
   }
 
-  /** Releases the copies up to `upTo`, and counts the later ones. Fewer than `min` end the burst after this interval. */
-  #nextInterval(upTo: number, min = BURST): void {
+  /**
+   * Releases the copies up to `upTo`, and counts the later ones. `counts`: those of earlier intervals that are still
+   * held back, oldest first. Fewer than BURST copies for each interval end the burst after this one.
+   */
+  #nextInterval(upTo: number, counts: readonly number[]): void {
     const { ports, emitter } = this.#instance;
+    const min = this.#released === ALL ? 0 : upTo + BURST * (counts.length + 1);
     this.#release(upTo);
     if (upTo === ALL) return;
-    let next = ALL;
-    this.#cancelTimer = ports.clock.after(this.#intervalMs, () => this.#nextInterval(next));
+    let count = ALL;
+    this.#cancelTimer = ports.clock.after(this.#intervalMs, () => {
+      const [oldest, ...later] = [...counts, count];
+      if (!this.areAgentsAhead || count === ALL) this.#nextInterval(count, []);
+      else if (later.length < MAX_INTERVALS - 2) this.#nextInterval(upTo, [oldest, ...later]);
+      else this.#nextInterval(oldest, later);
+    });
     ports.bus.inspect(this.#queue).then(
       (queue) => {
         this.#counted = this.#arrived + (queue?.messages ?? 0);
-        if (this.#counted - upTo >= min) next = this.#counted;
+        if (this.#counted >= min) count = this.#counted;
       },
       (error) => reportFailure(emitter, 'ingest', error),
     );

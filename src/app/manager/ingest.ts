@@ -50,8 +50,8 @@ class Ingest implements Service {
     const { ports, config, emitter } = instance;
     this.#topology = ingestTopology(config.MUSTER_PREFIX, config.MUSTER_RETENTION_MS);
     // A copy must not expire while it waits.
-    const intervalMs = Math.min(HEAD_START_MS, ingestTtlMs(config.MUSTER_RETENTION_MS) / 4) / 2;
-    this.#headStart = new HeadStart(instance, this.#topology.queues[0]!.name, intervalMs);
+    const maxMs = Math.min(HEAD_START_MS, ingestTtlMs(config.MUSTER_RETENTION_MS) / 4);
+    this.#headStart = new HeadStart(instance, this.#topology.queues[0]!.name, maxMs);
     this.#isNeedless = needlessCopies(instance);
     held.onFlush = () => this.#headStart.suspend();
     const options = { clock: ports.clock, emitter, everyMs: MISSING_MS, reportsOnce: true };
@@ -90,7 +90,8 @@ class Ingest implements Service {
     const giveUpAt = ports.clock.now() + Math.min(MAX_HELD_MS, ingestTtlMs(config.MUSTER_RETENTION_MS) / 2);
     await this.#headStart.wait();
     if (this.#stopped) return;
-    if (await this.#isNeedless(delivery.message)) return void delivery.ack();
+    this.#headStart.areAgentsAhead = await this.#isNeedless(delivery.message);
+    if (this.#headStart.areAgentsAhead) return void delivery.ack();
     await messageMemory(ports.bus).run('ingest', delivery.message, async () => {
       const task = this.#read(delivery.message);
       if (task === undefined) return void delivery.ack();

@@ -129,7 +129,8 @@ export function newTraceparent(random: Random, sampled: boolean): string {
   // An id of only zeros is invalid, so the last digit is never zero.
   const traceId = hex8(random) + hex8(random) + hex8(random) + hex8(random);
   const spanId = hex8(random) + hex8(random);
-  return `00-${nonZero(traceId)}-${nonZero(spanId)}-${sampled ? '01' : '00'}`;
+  // Unlike a template, join() returns a flat string. With any other, JSON.stringify() starts again on its slow path.
+  return ['00', nonZero(traceId), nonZero(spanId), sampled ? '01' : '00'].join('-');
 }
 
 /** A lookup table, since every submission generates a traceparent and number formatting is measurably slow. */

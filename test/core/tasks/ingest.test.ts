@@ -180,7 +180,7 @@ it('a slow manager gives the agents only one head start for a long queue of copi
   const message = { exchange: 'muster.task', routingKey: 'task.work.p2', body: work() };
   await until(Promise.all(ids.map((messageId) => bus.publish({ ...message, messageId }))));
   await manager(() => sleep(clock, storeMs));
-  await advance(windows * storeMs + HEAD_START_MS * 0.75);
+  await advance(windows * storeMs + 1500);
   expect(await client.instance.ports.tasks.missing(ids)).toHaveLength(0);
 });
 

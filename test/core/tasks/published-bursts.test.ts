@@ -5,6 +5,8 @@ import { agent, capability } from '../../../src/index.js';
 import { ManualWorld } from '../../../src/interfaces/testing/index.js';
 
 const BURST = 600;
+/** The head start while no agent keeps up. */
+const SHORT_MS = 2000;
 
 let world: ManualWorld;
 let published: number;
@@ -54,7 +56,7 @@ it('tasks that are published one by one are stored immediately', async () => {
   }
 });
 
-it('a waiting task is stored within the head start, however long the burst lasts', async () => {
+it('without an agent, a task is stored within two seconds, however long the burst lasts', async () => {
   await withoutAgent();
   const stepMs = 500;
   const counts: number[] = [];
@@ -62,12 +64,53 @@ it('a waiting task is stored within the head start, however long the burst lasts
     await publishBurst(150);
     await world.advance(stepMs - 100);
     counts.push(published);
-    const due = counts.at(-1 - HEAD_START_MS / stepMs);
+    const due = counts.at(-1 - SHORT_MS / stepMs);
     if (due !== undefined) expect(await ports().tasks.missing([`t${due - 1}`])).toEqual([]);
   }
   expect(await stored()).toBeLessThan(published);
-  await world.advance(HEAD_START_MS);
+  await world.advance(SHORT_MS);
   expect(await stored()).toBe(published);
+});
+
+describe('in a burst with which an agent has kept up', () => {
+  const STEP_MS = 500;
+  const isStored = async (n: number) => (await ports().tasks.missing([`t${n}`])).length === 0;
+
+  /** Resolves to the number of the last task. */
+  async function publishFor(ms: number): Promise<number> {
+    for (let passed = 0; passed < ms; passed += STEP_MS) {
+      await publishBurst(300);
+      await world.advance(STEP_MS - 100);
+    }
+    return published - 1;
+  }
+
+  it.each([3000, 3500, 6500])('tasks are left to it for longer, if it stops after %i ms', async (ms) => {
+    const worker = await start();
+    await publishFor(ms);
+    await world.until(worker.stop());
+    const first = await publishFor(STEP_MS);
+    await publishFor(SHORT_MS);
+    expect(await isStored(first)).toBe(false);
+    await publishFor(HEAD_START_MS - SHORT_MS - STEP_MS);
+    expect(await isStored(first)).toBe(true);
+
+    await publishFor(2 * STEP_MS);
+    const later = await publishFor(STEP_MS);
+    await publishFor(SHORT_MS - STEP_MS);
+    expect(await isStored(later)).toBe(true);
+  });
+
+  it('two agents keep the order of a key', async () => {
+    const ran: unknown[] = [];
+    const work = capability('work').handle((input) => void (typeof input === 'string' && ran.push(input)));
+    for (const id of ['ann', 'bob']) await world.until(agent(id, work, { concurrency: 50 }).start(world.client));
+    await publishFor(3000);
+    const inputs = [...'abcdefghij'];
+    for (const parameters of inputs) await world.until(publish({ parameters, order_key: 'k' }));
+    await publishFor(HEAD_START_MS);
+    expect(ran).toEqual(inputs);
+  });
 });
 
 it('a repair reaches a whole burst without waiting for the head start', async () => {
@@ -77,7 +120,7 @@ it('a repair reaches a whole burst without waiting for the head start', async ()
   const began = world.clock.monotonic();
   const report = await world.until(world.client.backlog.cancel({ capability: 'work' }));
   expect(report).toMatchObject({ changed: BURST });
-  expect(world.clock.monotonic() - began).toBeLessThan(HEAD_START_MS / 2);
+  expect(world.clock.monotonic() - began).toBeLessThan(SHORT_MS / 2);
 });
 
 it('a change by id reaches a task of a burst that is not stored yet', async () => {

@@ -9,8 +9,8 @@ import { findOrSurvivor } from '../task/merged.js';
 import type { QueueStore } from '../task/store.js';
 
 const POLL_MS = 20;
-/** The maximum time for which a manager leaves a burst of published tasks to the agents (app/manager/head-start.ts). An agent of 0.6.0 waits no longer for it. */
-export const HEAD_START_MS = 2000;
+/** The maximum time for which a manager leaves a burst of published tasks to the agents (app/manager/head-start.ts). */
+export const HEAD_START_MS = 5000;
 const MAX_WAIT_MS = HEAD_START_MS + 2000;
 /** After a wait in vain, this process does not wait for this long: no manager may be storing tasks. */
 const IMPATIENT_MS = 60_000;
