@@ -68,11 +68,14 @@ export class StallTolerantRedis extends UntracedRedis {
 // The class cannot override these: one is private in the types of ioredis, and the other has many overloads.
 Object.assign(StallTolerantRedis.prototype, {
   // ioredis would flatten the arguments first, which for a batch with hundreds of them takes longer than sending them.
-  evalsha(this: Redis, ...args: Command['args']) {
+  async evalsha(this: Redis, ...args: Command['args']) {
     const command = new Command('evalsha', [], { replyEncoding: 'utf8' });
     command.args = args;
     command.stringifyArguments();
-    return this.sendCommand(command);
+    const reply = await this.sendCommand(command);
+    // A command outlives its reply until the next full collection, because V8 puts its `reject` in the old generation.
+    command.args = [];
+    return reply;
   },
   setSocketTimeout(this: Redis) {
     setSocketTimer(this);

@@ -53,16 +53,24 @@ export interface Executed {
   readonly slotFree: Promise<void> | undefined;
 }
 
+/**
+ * Passed to the constructor. V8 allocates a function that is assigned to a property in its old generation, where it would
+ * keep the whole attempt alive until the next full collection.
+ */
+export interface Runner {
+  /** The capabilities of dependents that this agent may run next, if the slot is still free. */
+  mayTakeNext(): readonly string[] | undefined;
+  /** Takes a cached attempt out of the agent's tasks, until the returned function is called. */
+  onCached(end: Suspension): () => void;
+}
+
 const NOTHING_RELEASED: SettleAnswer = { outcome: 'settled', ready: [], ended: [], more: false };
 
 export class Executor {
   readonly attempt: Attempt;
   /** Redis has lost the claim. The message must be requeued, since Redis may have lost the task too. */
   isForgotten = false;
-  /** The capabilities of dependents that this agent may run next, if the slot is still free. */
-  mayTakeNext: (() => readonly string[] | undefined) | undefined;
-  /** Takes a cached attempt out of the agent's tasks, until the returned function is called. */
-  onCached: ((end: Suspension) => () => void) | undefined;
+  readonly runner: Runner;
   /** Set from the start of a cached suspension until the task resumes here. The attempt is not settled again. */
   isCached = false;
   /** The traceparent of the attempt's span, if that is recorded. */
@@ -78,7 +86,8 @@ export class Executor {
   /** The encoded result, if a middleware has seen it. */
   #output: string | undefined;
 
-  constructor(deps: ExecutorDeps, offered: OfferedTask) {
+  constructor(deps: ExecutorDeps, offered: OfferedTask, runner: Runner) {
+    this.runner = runner;
     this.#deps = deps;
     this.#offered = offered;
     this.#lifetime = new Lifetime(deps.clock, offered.task, (ms) => this.#announceGrace(ms));
@@ -179,7 +188,7 @@ export class Executor {
     this.#unwatchLocks?.();
     const leave = (): (() => void) => {
       this.cachedSpans?.end();
-      const [toTasks, toSlots] = [this.onCached!(end), slot.leave()];
+      const [toTasks, toSlots] = [this.runner.onCached(end), slot.leave()];
       return () => {
         toTasks();
         toSlots();
@@ -402,7 +411,7 @@ class Ended implements EndedAttempt {
   }
 
   takeNext(): readonly string[] | undefined {
-    return this.#slot.isSpare() ? this.#executor.mayTakeNext?.() : undefined;
+    return this.#slot.isSpare() ? this.#executor.runner.mayTakeNext() : undefined;
   }
 
   shouldRetry(): boolean {

@@ -331,18 +331,20 @@ export class TaskRunner {
     openCapabilities.leave(work);
     // The message of a waiting handler must not count towards the prefetch: the awaited tasks may be behind it in the
     // queue.
-    const executor = new Executor(attemptDeps, new OfferedTask(task, offer, slot, () => work.acknowledge()));
-    const { attempt } = executor;
+    const offered = new OfferedTask(task, offer, slot, () => work.acknowledge());
     // A pulled task shows that its queue is in use, so its dependents take their turn there.
     const mayBypassQueue = scheduler.mode === 'push' || work.delivery === undefined;
-    if (mayBypassQueue && this.#deps.instance.config.MUSTER_ASSIGN === 'on')
-      executor.mayTakeNext = () => scheduler.dependentsWanted(work.priority);
-    executor.onCached = (end) => {
-      openCapabilities.ended(attempt, end);
-      work.acknowledge();
-      tasks.remove(work);
-      return () => tasks.set(work, 'running');
-    };
+    const takesNext = mayBypassQueue && this.#deps.instance.config.MUSTER_ASSIGN === 'on';
+    const executor: Executor = new Executor(attemptDeps, offered, {
+      mayTakeNext: () => (takesNext ? scheduler.dependentsWanted(work.priority) : undefined),
+      onCached(end) {
+        openCapabilities.ended(attempt, end);
+        work.acknowledge();
+        tasks.remove(work);
+        return () => tasks.set(work, 'running');
+      },
+    });
+    const { attempt } = executor;
     attemptDeps.cache.drop(attempt.id);
     work.attempt = attempt;
     tasks.set(work, 'running');
