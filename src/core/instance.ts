@@ -2,7 +2,7 @@
 // to submit and run tasks.
 
 import { Memoized } from '../base/async/memoized.js';
-import { reportFailure } from '../base/async/service.js';
+import { inBackground, reportFailure } from '../base/async/service.js';
 import { waitForAll } from '../base/async/wait-for-all.js';
 import { within } from '../base/async/within.js';
 import type { Bus, OutgoingMessage } from '../base/bus/port.js';
@@ -29,6 +29,7 @@ import { TopicPublisher } from './messaging/events/topics.js';
 import { RequestBreakers } from './messaging/requests/breakers.js';
 import { Mailbox } from './messaging/requests/mailbox.js';
 import { Requests } from './messaging/requests/requests.js';
+import { sendControl } from './messaging/requests/send-control.js';
 import { Breakers } from './policies/breakers/breakers.js';
 import { limitsOf } from './policies/breakers/capability.js';
 import { watchGates } from './policies/breakers/gate-watch.js';
@@ -173,7 +174,9 @@ export abstract class CoreInstance {
       dispatch: (ready) => this.dispatcher.dispatch(ready),
       resubmit: (task) => this.taskCommands.submissions.storeAgain(task),
     });
-    this.arrivalOrder = new ArrivalOrder(ports);
+    this.arrivalOrder = new ArrivalOrder(ports, (manager) =>
+      inBackground(emitter, 'flush', sendControl(this, manager, { type: 'control', command: 'flush', id, from: id })),
+    );
     this.dispatcher = new Dispatcher({
       bus,
       tasks,

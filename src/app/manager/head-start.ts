@@ -18,7 +18,7 @@ const SUSPENDED_MS = 60_000;
 const ALL = Number.POSITIVE_INFINITY;
 
 export class HeadStart {
-  /** Whether an agent had stored the task of the latest copy that was read. Otherwise, later tasks probably wait too. */
+  /** Set if an agent has stored the task of a copy that was released last. Otherwise, later tasks probably wait too. */
   areAgentsAhead = false;
   readonly #instance: Pick<Instance, 'ports' | 'emitter'>;
   readonly #queue: string;
@@ -74,13 +74,16 @@ export class HeadStart {
    */
   #nextInterval(upTo: number, counts: readonly number[]): void {
     const { ports, emitter } = this.#instance;
-    const min = this.#released === ALL ? 0 : upTo + BURST * (counts.length + 1);
+    // The copies of the first count may be old, if this manager has just begun to read.
+    const isFirst = this.#released === ALL;
+    const min = isFirst ? 0 : upTo + BURST * (counts.length + 1);
+    if (upTo !== this.#released) this.areAgentsAhead = false;
     this.#release(upTo);
     if (upTo === ALL) return;
     let count = ALL;
     this.#cancelTimer = ports.clock.after(this.#intervalMs, () => {
       const [oldest, ...later] = [...counts, count];
-      if (!this.areAgentsAhead || count === ALL) this.#nextInterval(count, []);
+      if (isFirst || !this.areAgentsAhead || count === ALL) this.#nextInterval(count, []);
       else if (later.length < MAX_INTERVALS - 2) this.#nextInterval(upTo, [oldest, ...later]);
       else this.#nextInterval(oldest, later);
     });

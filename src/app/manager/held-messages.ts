@@ -7,7 +7,7 @@ import { sendControl } from '../../core/messaging/requests/send-control.js';
 import type { Instance } from '../instance.js';
 
 export class HeldMessages implements Service {
-  /** Called when a repair asks. */
+  /** Called when a repair or an agent asks. */
   onFlush: (() => void) | undefined;
   readonly #instance: Instance;
   readonly #handling = new Set<Promise<void>>();

@@ -69,7 +69,7 @@ class Ingest implements Service {
     await ports.bus.declare(this.#topology);
     if (config.MUSTER_TOPOLOGY === 'skip' && (await ports.bus.inspect(name)) === undefined)
       throw TopologyMissing(`queue '${name}'`);
-    this.#subscription = await ports.bus.consume(name, { prefetch: INGEST_PREFETCH }, (delivery) =>
+    this.#subscription = await ports.bus.consume(name, { prefetch: INGEST_PREFETCH, keepsOrder: true }, (delivery) =>
       this.#held.add(this.#take(delivery)),
     );
     await (this.#stopped ? this.#subscription.cancel() : this.#opening.stop());
@@ -90,8 +90,10 @@ class Ingest implements Service {
     const giveUpAt = ports.clock.now() + Math.min(MAX_HELD_MS, ingestTtlMs(config.MUSTER_RETENTION_MS) / 2);
     await this.#headStart.wait();
     if (this.#stopped) return;
-    this.#headStart.areAgentsAhead = await this.#isNeedless(delivery.message);
-    if (this.#headStart.areAgentsAhead) return void delivery.ack();
+    if (await this.#isNeedless(delivery.message)) {
+      this.#headStart.areAgentsAhead = true;
+      return void delivery.ack();
+    }
     await messageMemory(ports.bus).run('ingest', delivery.message, async () => {
       const task = this.#read(delivery.message);
       if (task === undefined) return void delivery.ack();

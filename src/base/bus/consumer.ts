@@ -46,6 +46,7 @@ export class Consumer implements Subscription {
   readonly queue: string;
   readonly #context: ConsumerContext;
   readonly #noAck: boolean;
+  readonly #keepsOrder: boolean;
   readonly #foreign: ConsumeOptions['foreign'];
   readonly #onDelivery: (delivery: Delivery) => void;
   #prefetch: number;
@@ -71,6 +72,7 @@ export class Consumer implements Subscription {
     this.queue = queue;
     this.#context = context;
     this.#noAck = options.noAck === true;
+    this.#keepsOrder = options.keepsOrder ?? options.foreign !== undefined;
     this.#foreign = options.foreign;
     this.#prefetch = options.prefetch;
     this.#onDelivery = onDelivery;
@@ -116,7 +118,7 @@ export class Consumer implements Subscription {
       channel.onLost = undefined;
       try {
         // A quorum queue without a delivery limit puts a requeued message at its end, but not those of a closed channel.
-        if (this.#foreign !== undefined)
+        if (this.#keepsOrder)
           return await this.#context.connection.rpc('channel.close', this.#context.channels.discard(channel));
         await this.#stop(channel);
         this.#context.channels.release(channel, this.queue);

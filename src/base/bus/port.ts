@@ -105,9 +105,11 @@ export interface ConsumeOptions {
   readonly prefetch: number;
   /** The broker forgets each message when it sends it; only for transient messages. */
   readonly noAck?: boolean;
+  /** On RabbitMQ, cancelling returns the unsettled deliveries in their order, before another consumer gets a later one. */
+  readonly keepsOrder?: boolean;
   /**
-   * For a queue of another application. Messages have `original`. Cancelling returns the unsettled deliveries in their
-   * order. If RabbitMQ ends the consumer, `onEnd` is called, and the consumer is not restarted.
+   * For a queue of another application. Implies `keepsOrder`. Messages have `original`. If RabbitMQ ends the consumer,
+   * `onEnd` is called, and the consumer is not restarted.
    */
   readonly foreign?: { onEnd(): void } | undefined;
 }

@@ -101,14 +101,14 @@ describe('in a burst with which an agent has kept up', () => {
     expect(await isStored(later)).toBe(true);
   });
 
-  it('two agents keep the order of a key', async () => {
+  it('tasks with an order key start in their order, without waiting for the head start', async () => {
     const ran: unknown[] = [];
     const work = capability('work').handle((input) => void (typeof input === 'string' && ran.push(input)));
     for (const id of ['ann', 'bob']) await world.until(agent(id, work, { concurrency: 50 }).start(world.client));
     await publishFor(3000);
     const inputs = [...'abcdefghij'];
     for (const parameters of inputs) await world.until(publish({ parameters, order_key: 'k' }));
-    await publishFor(HEAD_START_MS);
+    await publishFor(STEP_MS);
     expect(ran).toEqual(inputs);
   });
 });

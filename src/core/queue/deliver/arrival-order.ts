@@ -9,6 +9,8 @@ import { findOrSurvivor } from '../task/merged.js';
 import type { QueueStore } from '../task/store.js';
 
 const POLL_MS = 20;
+/** While it waits, an agent asks the managers this often to end their head start. One of them may be new. */
+const HURRY_MS = 100;
 /** The maximum time for which a manager leaves a burst of published tasks to the agents (app/manager/head-start.ts). */
 export const HEAD_START_MS = 5000;
 const MAX_WAIT_MS = HEAD_START_MS + 2000;
@@ -32,10 +34,13 @@ export class ArrivalOrder {
   isAheadOfManager = false;
   readonly #ports: Ports;
   readonly #turns = new Turns();
+  readonly #hurry: (manager: string) => void;
+  #hurriedAt = Number.NEGATIVE_INFINITY;
   #impatientUntil = Number.NEGATIVE_INFINITY;
 
-  constructor(ports: Ports) {
+  constructor(ports: Ports, hurry: (manager: string) => void) {
     this.#ports = ports;
+    this.#hurry = hurry;
   }
 
   /** Calls `store` when it no longer overtakes an earlier task. */
@@ -49,8 +54,15 @@ export class ArrivalOrder {
     const { tasks, agents, clock } = this.#ports;
     const began = clock.monotonic();
     while (clock.monotonic() >= this.#impatientUntil) {
-      if ((await findOrSurvivor(tasks, id)) !== undefined || (await agents.managers()).length === 0) return;
-      if (clock.monotonic() - began >= MAX_WAIT_MS) this.#impatientUntil = clock.monotonic() + IMPATIENT_MS;
+      if ((await findOrSurvivor(tasks, id)) !== undefined) return;
+      const managers = await agents.managers();
+      if (managers.length === 0) return;
+      const now = clock.monotonic();
+      if (now - Math.max(began, this.#hurriedAt) >= HURRY_MS) {
+        this.#hurriedAt = now;
+        for (const manager of managers) this.#hurry(manager);
+      }
+      if (now - began >= MAX_WAIT_MS) this.#impatientUntil = now + IMPATIENT_MS;
       else await sleep(clock, POLL_MS);
     }
   }
