@@ -18,7 +18,7 @@ const SUSPENDED_MS = 60_000;
 const ALL = Number.POSITIVE_INFINITY;
 
 export class HeadStart {
-  /** Set if an agent has stored the task of a copy that was released last. Otherwise, later tasks probably wait too. */
+  /** Set if an agent had stored a task among the copies that were released last. Otherwise, later ones probably wait too. */
   areAgentsAhead = false;
   readonly #instance: Pick<Instance, 'ports' | 'emitter'>;
   readonly #queue: string;

@@ -65,7 +65,7 @@ export type ControlCommand =
   | FlushCommand
   | AckCommand;
 
-/** A repair or a waiting agent sends 'flush' to a manager, which responds once it has handled the published messages that it holds. */
+/** A repair or an agent sends 'flush' to a manager, which responds once it has handled the published messages it holds. */
 type FlushCommand =
   | { readonly type: 'control'; readonly command: 'flush'; readonly id: string; readonly from: string }
   | { readonly type: 'control'; readonly command: 'flushed'; readonly id: string };
