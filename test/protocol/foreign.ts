@@ -6,7 +6,14 @@ import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_proces
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Channel } from 'amqplib';
-import { exchangeName, malformedQueue, submitQueue, taskQueue, unroutedQueue } from '../../src/base/bus/topology.js';
+import {
+  exchangeName,
+  ingestTopology,
+  malformedQueue,
+  submitQueue,
+  taskQueue,
+  unroutedQueue,
+} from '../../src/base/bus/topology.js';
 import { inboxName } from '../../src/core/queue/deliver/agent-queues.js';
 import { agent, type Client, connect, type Offer, serve } from '../../src/index.js';
 import { strangerAt } from '../support/amqp.js';
@@ -165,6 +172,7 @@ export class Foreign {
   unbindEntrances(): Promise<void> {
     const { prefix } = this;
     return this.#onChannel(async (channel) => {
+      await channel.deleteExchange(ingestTopology(prefix, 86_400_000).taps![0]!.name);
       await channel.unbindQueue(unroutedQueue(prefix), exchangeName(prefix, 'unrouted'), '');
       await channel.unbindQueue(submitQueue(prefix), exchangeName(prefix, 'submit'), '#');
     });

@@ -211,6 +211,17 @@ export function ingestTopology(prefix: string, retentionMs: number): Topology {
       },
     ],
     bindings: [{ exchange, queue, routingKey: '' }],
+    // A task without a queue is copied immediately too. Otherwise later tasks would overtake it while it is parked.
+    taps: [
+      {
+        name: `${exchange}.unrouted`,
+        exchange: exchangeName(prefix, 'unrouted'),
+        queue: unroutedQueue(prefix),
+        routingKey: '',
+        unless: STORED_HEADER,
+        to: exchange,
+      },
+    ],
   };
 }
 

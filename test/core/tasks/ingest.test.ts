@@ -171,6 +171,21 @@ it('an idle agent does not put a task ahead of an earlier one with its order key
   expect(ran).toEqual([1, 2]);
 });
 
+it('a task whose capability has no queue yet stays ahead of a later one with its order key', async () => {
+  const { ran, advance, until, manager, join, bus } = await open();
+  await manager();
+  await join();
+  const publish = (name: string, parameters: number) => {
+    const body = json({ id: name, capability: name, parameters, order_key: 'k' });
+    return bus.publish({ exchange: 'muster.task', routingKey: `task.${name}.p2`, body });
+  };
+  await until(Promise.all([publish('new', 1), publish('work', 2)]));
+  await advance(1000);
+  await join('new');
+  await advance(1000);
+  expect(ran).toEqual([1, 2]);
+});
+
 it('a slow manager gives the agents only one head start for a long queue of copies', async () => {
   const { clock, client, advance, until, manager, bus } = await open();
   const [windows, storeMs] = [12, 400];

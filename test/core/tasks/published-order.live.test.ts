@@ -1,4 +1,4 @@
-// Published tasks keep the order of their key during a burst, in which the manager holds their copies back.
+// Published tasks keep the order of their key, even if the manager holds their copies back or must create their queue.
 
 import type { Client } from '../../../src/app/client/client.js';
 import { INGEST_PREFETCH } from '../../../src/base/bus/topology.js';
@@ -22,14 +22,15 @@ beforeEach(async () => {
 });
 afterEach(() => world.close());
 
+const publish = (task: { id: string; capability: string; [field: string]: unknown }) =>
+  app.instance.ports.bus.publish({
+    exchange: `${world.admin.prefix}.task`,
+    routingKey: `task.${task.capability}.p2`,
+    body: Buffer.from(JSON.stringify(task)),
+  });
+
 /** Publishes a burst that no agent takes, and then `count` tasks with one order key. Resolves to their ids. */
 async function publishBehindBurst(count: number): Promise<string[]> {
-  const publish = (task: { id: string; capability: string; [field: string]: unknown }) =>
-    app.instance.ports.bus.publish({
-      exchange: `${world.admin.prefix}.task`,
-      routingKey: `task.${task.capability}.p2`,
-      body: Buffer.from(JSON.stringify(task)),
-    });
   const ids = numbers(count).map((n) => `ordered-${n}`);
   await Promise.all([
     ...numbers(INGEST_PREFETCH + 50).map((n) => publish({ id: `plain-${n}`, capability: 'idle' })),
@@ -71,4 +72,12 @@ it('agents with their own logins may ask the manager to end its head start', asy
   await publishBehindBurst(40);
   expect(await untilRun(40)).toEqual(numbers(40));
   expect(failures).toEqual([]);
+});
+
+it('tasks that are published before their queue exists stay ahead of later ones', async () => {
+  const count = 100;
+  for (const n of numbers(count)) await publish({ id: `new-${n}`, capability: 'new', parameters: n, order_key: 'k' });
+  await publish({ id: 'last', capability: 'work', parameters: count, order_key: 'k' });
+  await world.join('ann', [work, capability('new').handle((n) => void ran.push(n as number))]);
+  expect(await untilRun(count + 1)).toEqual(numbers(count + 1));
 });

@@ -217,7 +217,6 @@ export class MemoryBroker {
   route(message: Stored['message']): Routed {
     const queues = [...new Set(this.#targets(message.exchange, message, new Set()))];
     if (queues.length === 0) return 'unroutable';
-    queues.push(...queues.flatMap((queue) => this.#tapped(queue, message)));
     let refused = false;
     for (const queue of queues) refused = !queue.accept(message) || refused;
     this.serveSoon();
@@ -266,15 +265,10 @@ export class MemoryBroker {
       return from.alternate === undefined ? [] : this.#targets(from.alternate, message, seen);
     }
     const found = route.map((name) => this.#queues.get(name)!);
-    for (const to of onward) found.push(...this.#targets(to, message, seen));
+    const taps = route.flatMap((name) => this.#taps.get(name) ?? []);
+    const copies = taps.filter((tap) => tap.exchange === exchange && message.headers[tap.unless] !== true);
+    for (const to of [...onward, ...copies.map(({ to }) => to)]) found.push(...this.#targets(to, message, seen));
     return [...new Set(found)];
-  }
-
-  /** The queues that get a copy of a message for `queue`. */
-  #tapped(queue: MemoryQueue, { exchange, routingKey, headers }: Stored['message']): MemoryQueue[] {
-    const tap = this.#taps.get(queue.spec.name);
-    if (tap?.exchange !== exchange || tap.routingKey !== routingKey || headers[tap.unless] === true) return [];
-    return this.#targets(tap.to, { routingKey, headers }, new Set());
   }
 
   #deadLetter(queue: MemoryQueue, stored: Stored, reason: DeathReason): void {

@@ -119,6 +119,6 @@ it.each(['deleted', 'unbound'])(
 
     await (how === 'deleted' ? bus.removeQueue(w.queueOf('job')) : bus.unbind(topology.bindings, topology.taps));
     await publish(w.client, ['b']);
-    expect(await w.client.backlog.cancel({ capability: 'job' })).toMatchObject({ unstored: 1, unrouted: 1 });
+    expect(await w.client.backlog.cancel({ capability: 'job' })).toMatchObject({ unstored: 2, unrouted: 1 });
   },
 );

@@ -74,7 +74,7 @@ it('reports the messages that wait for a manager to create their queue', async (
     channel.publish(`${w.prefix}.task`, 'task.job.p2', Buffer.from('{"capability":"job"}'), { messageId });
   await channel.waitForConfirms();
   const missed = await w.client.backlog.cancel({ capability: 'job' });
-  expect([missed.changed, missed.unstored, missed.unrouted]).toEqual([0, undefined, 2]);
+  expect([missed.changed, missed.unstored, missed.unrouted]).toEqual([0, 2, 2]);
   expect(reportLines(missed, 'cancelled')).toContainEqual(expect.stringMatching(/2 messages.*Start a manager/));
 
   await w.manager();
