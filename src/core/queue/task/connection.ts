@@ -19,7 +19,7 @@ export interface TaskStoreOptions {
  * The number of submissions, claims or settlements per script call. Larger batches make agents, clients and Redis wait
  * for each other; in smaller ones the call overhead dominates.
  */
-export const BATCH = { eager: 25, max: 75 };
+export const BATCH = { eager: 50, max: 100 };
 
 export interface TaskConnection {
   readonly redis: Redis;
