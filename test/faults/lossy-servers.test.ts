@@ -81,6 +81,10 @@ it('accepts a Redis that has a replica, or that hides its configuration', () => 
   expect(redisLosses([{ aof_enabled: '0', connected_slaves: '1' }, { aof_enabled: '0' }, {}])).toEqual([]);
 });
 
+it('accepts a Redis that is loading its append-only file after a restart', () => {
+  expect(redisLosses([{ aof_enabled: '0', connected_slaves: '0', loading: '1' }])).toEqual([]);
+});
+
 it('refuses new work and continues accepted work while Redis evicts', async () => {
   await w.manager();
   let open!: () => void;

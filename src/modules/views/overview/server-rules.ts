@@ -72,7 +72,8 @@ export function redisLosses(nodes: readonly Fields[]): ServerProblem[] {
       next: configure('maxmemory-policy noeviction'),
       losesWork: true,
     });
-  if (nodes.some((info) => info.aof_enabled === '0' && info.connected_slaves === '0'))
+  // While Redis loads its append-only file, it reports that the file is off.
+  if (nodes.some((info) => info.aof_enabled === '0' && info.connected_slaves === '0' && info.loading !== '1'))
     problems.push({
       check: 'store durability',
       cause: 'the append-only file is off, and Redis has no replica',
