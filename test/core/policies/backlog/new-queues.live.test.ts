@@ -27,6 +27,7 @@ async function messagesOf(name: string): Promise<MessageProperties[]> {
   const channel = await (await w.amqp()).createChannel();
   const { messageCount } = await channel.checkQueue(w.queueOf(name));
   const messages: MessageProperties[] = [];
+  await channel.prefetch(65_535);
   await channel.consume(w.queueOf(name), (message) => messages.push(message!.properties));
   await eventually(
     async () => messages.length,
@@ -46,14 +47,21 @@ async function publishWhile(create: (name: string) => Promise<unknown>): Promise
     const filling = Promise.all([create(name), eventually(() => queued(name), Boolean)]).finally(() => {
       isFilling = true;
     });
-    let sent = 0;
+    // RabbitMQ nacks a message if one manager has bound the queue that another is still starting.
+    const send = (messageId: string): Promise<void> =>
+      new Promise((resolve) => {
+        channel.publish(`${w.prefix}.task`, `task.${name}.p2`, body, { messageId }, (nack) =>
+          resolve(nack ? setTimeout(100, messageId).then(send) : undefined),
+        );
+      });
+    const sent: Promise<void>[] = [];
     while (!isFilling) {
-      channel.publish(`${w.prefix}.task`, `task.${name}.p2`, body, { messageId: `${name}${sent++}` });
+      sent.push(send(`${name}${sent.length}`));
       // Sets the rate: the two bindings of a queue are about a millisecond apart.
       await setTimeout(1);
     }
-    await Promise.all([filling, channel.waitForConfirms()]);
-    published.push(sent);
+    await Promise.all([filling, ...sent]);
+    published.push(sent.length);
   }
   return published;
 }
