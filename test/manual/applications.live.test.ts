@@ -281,7 +281,8 @@ describe('the chat', () => {
     await tab.transport.approve(await tab.asked());
     const [refund] = await eventually(tab.approvals, ([open]) => open?.toolName === 'refund');
     await expect(tab.transport.approve(refund!)).rejects.toThrow('reserved for another approver');
-    await client.refuse(refund!.task, { key: refund!.key, reason: 'Not due' });
+    // The page shows an approval a moment before its task waits for it.
+    await eventually(() => client.refuse(refund!.task, { key: refund!.key, reason: 'Not due' }), Boolean);
     await client.outcome(refund!.task);
   });
 
