@@ -1,6 +1,7 @@
 // The parsers for bus messages: any input is either parsed completely or rejected with an error code.
 import { dirname, join } from 'node:path';
 import * as fc from 'fast-check';
+import '../../../src/app/catalog.js';
 import { fromAmqp, toOptions } from '../../../src/base/bus/codec.js';
 import type { IncomingMessage, OutgoingMessage } from '../../../src/base/bus/port.js';
 import { MusterError } from '../../../src/base/errors/muster-error.js';
