@@ -23,7 +23,6 @@ import type * as subscriptionMetrics from '../core/messaging/subscriptions/metri
 import * as breakerErrors from '../core/policies/breakers/errors.js';
 import type * as breakerMetrics from '../core/policies/breakers/metrics.js';
 import * as budgetErrors from '../core/policies/budgets/errors.js';
-import { POLICIES } from '../core/policies/index.js';
 import * as limitErrors from '../core/policies/limits/errors.js';
 import type * as limitMetrics from '../core/policies/limits/metrics.js';
 import * as lockErrors from '../core/policies/locks/errors.js';
@@ -32,7 +31,6 @@ import * as archiveErrors from '../core/ports/archive/errors.js';
 import * as recoveryErrors from '../core/ports/recovery/errors.js';
 import * as letterErrors from '../core/queue/dead-letters/errors.js';
 import type * as letterMetrics from '../core/queue/dead-letters/metrics.js';
-import { attachPolicies } from '../core/queue/policy.js';
 import * as taskErrors from '../core/queue/task/errors.js';
 import type * as taskMetrics from '../core/queue/task/metrics.js';
 import * as registryErrors from '../core/registry/errors.js';
@@ -133,8 +131,6 @@ const errors = [
   archiveErrors,
   recoveryErrors,
 ];
-
-attachPolicies(POLICIES);
 
 /** The HTTP status and retryability of every error code. docs/errors.md is generated from it. */
 export const errorTable: ReadonlyMap<string, ErrorTraits> = new Map(

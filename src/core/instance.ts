@@ -33,6 +33,7 @@ import { sendControl } from './messaging/requests/send-control.js';
 import { Breakers } from './policies/breakers/breakers.js';
 import { limitsOf } from './policies/breakers/capability.js';
 import { watchGates } from './policies/breakers/gate-watch.js';
+import { POLICIES } from './policies/index.js';
 import type { LockKeeper } from './policies/locks/keeper.js';
 import { releaseOf } from './policies/releases/rules.js';
 import type { Modules } from './ports/modules.js';
@@ -41,6 +42,7 @@ import { AssignedSender } from './queue/deliver/assigned/sender.js';
 import { Dispatcher } from './queue/deliver/dispatcher.js';
 import { TaskReader } from './queue/deliver/task-queues.js';
 import type { OfferWatch } from './queue/deliver/unoffered-warnings.js';
+import type { Policies } from './queue/policy.js';
 import { Watermark } from './queue/submit/watermark.js';
 import { traceTaskEvents } from './queue/task/trace-events.js';
 import { Outcomes } from './queue/waits/outcomes.js';
@@ -109,6 +111,7 @@ export abstract class CoreInstance {
   readonly id: string;
   readonly ports: CorePorts;
   readonly modules: Modules;
+  readonly policies: Policies = POLICIES;
   readonly config: Config;
   readonly emitter: Emitter;
   readonly dispatcher: Dispatcher;
@@ -217,6 +220,7 @@ export abstract class CoreInstance {
       watermark: this.watermark,
       storeTime: () => ports.schedules.now(),
       bus,
+      policies: this.policies,
       stores: ports,
       budgets: ports.budgets,
       charges: ports.charges,

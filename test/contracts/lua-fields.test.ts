@@ -2,10 +2,9 @@
 // catches a wrong name before a script runs.
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { TASK } from '../../src/core/policies/keys.js';
-import '../../src/app/catalog.js';
 import { hashArguments, hashes, readHash } from '../../src/base/redis/fields.js';
 import { withFields } from '../../src/base/redis/script-text.js';
+import { TASK } from '../../src/core/policies/keys.js';
 
 const src = path.resolve(__dirname, '../../src');
 const scripts = (readdirSync(src, { recursive: true }) as string[])

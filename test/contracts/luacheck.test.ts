@@ -1,7 +1,6 @@
 // Lints the Lua scripts as Redis receives them: with their includes, and with their macros expanded.
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import '../../src/app/catalog.js';
 import { luaText } from '../../src/base/redis/lua.js';
 import { hasLuacheck, luacheck } from '../support/luacheck.js';
 import { describeUnless, missingProgram } from '../support/skip.js';

@@ -1,5 +1,4 @@
 // Ways to plant a bug in a simulation.
-import '../../src/app/catalog.js';
 import { withFields } from '../../src/base/redis/script-text.js';
 import type { NewTask } from '../../src/core/queue/submit/store.js';
 import type { TaskStore } from '../../src/core/stores.js';

@@ -1,5 +1,4 @@
 // Calls single functions of a Lua script, to test rules that the calls of a store reach only with difficulty.
-import '../../src/app/catalog.js';
 import { EmbeddedServer } from '../../src/base/redis/embedded/server.js';
 import { luaText } from '../../src/base/redis/lua.js';
 import { systemClock } from '../../src/base/time/clock.js';

@@ -1,6 +1,5 @@
 // Constants of the Lua scripts, read from their source, so that tests need no copy of them.
 import { luaText } from '../../src/base/redis/lua.js';
-import '../../src/app/catalog.js';
 
 function constantOf(path: string, name: string): number {
   for (const [, names, values] of luaText(path).matchAll(/^ *local ([A-Z_, ]+) = ([\d, e]+)$/gm)) {

@@ -2,6 +2,7 @@
 // on two servers and shrunk.
 
 import { type Reply, runScript } from '../../src/base/redis/script.js';
+import { POLICIES } from '../../src/core/policies/index.js';
 import type { LimitStore } from '../../src/core/policies/limits/redis-store.js';
 import type { Reviewed } from '../../src/core/ports/retention/contract.js';
 import type { Settlement } from '../../src/core/queue/attempt/store.js';
@@ -145,7 +146,7 @@ export const carryOut = async (tasks: LiveTasks, given: Command): Promise<unknow
 
 async function submitPart({ redis, keys, clock }: LiveTasks, run: NewRun, context: SubmitContext, part: RunPart) {
   const head = runHead(run, context, { mode: part.first ? 'new' : 'more', last: part.last, total: part.total });
-  const args = [keys.prefix, clock.now(), RETENTION_MS, ...head, ...chunkRun(run.tasks)[0]!];
+  const args = [keys.prefix, clock.now(), RETENTION_MS, ...head, ...chunkRun(run.tasks, POLICIES)[0]!];
   const [outcome, detail] = (await runScript(redis, taskScriptNamed('submit-run')!, args)) as Reply[];
   return outcome === 'accepted' ? { outcome, ready: readyTasks(detail!) } : { outcome, detail };
 }

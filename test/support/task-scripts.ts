@@ -1,7 +1,6 @@
 // Finds the Lua scripts of the task store, for tests that load, watch or call one directly.
 import { readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import '../../src/app/catalog.js';
 import { luaText } from '../../src/base/redis/lua.js';
 import { loadScript, type Script } from '../../src/base/redis/script.js';
 

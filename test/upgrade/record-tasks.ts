@@ -311,12 +311,12 @@ class Recorder {
     const w = this.#w;
     const unburied = await this.#submit('dead, its letter not written', 'work', { retry: ONCE }, { failBefore: 2 });
     await w.until('task.dead', { task: unburied });
-    const { ports, config } = w.client.instance;
+    const { ports, config, policies } = w.client.instance;
     const id = this.#note('stored, never published', 'stored-only', 'completed', 'stored, never published');
     const spec = { capability: 'work', parameters: step({ say: 'stored, never published' }) as never };
     const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD };
     const context = { owner: '', traceparent: TRACEPARENT, root: id, hops: 0 };
-    await ports.tasks.submit(prepareTask(id, spec, TRACEPARENT, limits), context as never, '');
+    await ports.tasks.submit(prepareTask(id, spec, TRACEPARENT, limits, policies), context as never, '');
     await this.#strangers();
   }
 

@@ -115,6 +115,7 @@ export class RunningAgent {
         release,
         tasks: ports.tasks,
         outcomes: instance.outcomes,
+        policies: instance.policies,
         stores: ports,
         taskCommands: instance.taskCommands,
         clock: ports.clock,

@@ -7,8 +7,8 @@
 // the first `return` ends it. A declaration may end with a statement for the case that none returns.
 import type { SourceLine } from './includes.js';
 
-/** The paths of the files of hooks. Complete once app/catalog.ts is loaded. */
-export const hookFiles: string[] = [];
+/** The Lua file that includes every file of hooks. */
+export const ALL_HOOKS = 'core/policies/all-hooks';
 
 interface Hook {
   readonly name: string;
@@ -46,7 +46,6 @@ export function parseHooks(lines: readonly SourceLine[]): HookFile {
 /** The function for the directive `-- @hook DECLARATION` on the line `at`. */
 export function hookFunction(declaration: string, at: SourceLine, files: readonly HookFile[]): SourceLine[] {
   const [, name, parameters, last] = DECLARATION.exec(declaration) ?? [];
-  if (files.length === 0) throw new Error(`${at.path}.lua needs the policies: load app/catalog.ts first.`);
   const bodies = files
     .flatMap(({ hooks }) => hooks.filter((hook) => hook.name === name))
     .flatMap(({ head, body, parameters: own }) => {

@@ -3,7 +3,7 @@
 //   -- @lazy PATH          by a function that runs the file and returns its value, as `lazy.<file name>`: see link.ts
 //   -- @hook, @policies    by code of the policies: see hooks.ts
 // PATH has no extension. It names a file in the same folder or, if it has a slash, is relative to src/.
-import { type HookFile, hookFiles, hookFunction, parseHooks } from './hooks.js';
+import { ALL_HOOKS, type HookFile, hookFunction, parseHooks } from './hooks.js';
 
 const DIRECTIVE = /^-- @(include|lazy|hook|policies) (.+)$/;
 
@@ -19,14 +19,15 @@ export interface SourceLine {
 export const resolveLua = (folder: string, name: string): string => (name.includes('/') ? name : `${folder}/${name}`);
 
 /** The lines of the script that begins in the file `entry`, without shebangs and empty lines. */
-export function assemble(entry: string, read: (path: string) => string, ofHooks = hookFiles): SourceLine[] {
+export function assemble(entry: string, read: (path: string) => string): SourceLine[] {
   const lines: SourceLine[] = [];
   const linesOf = (path: string): SourceLine[] =>
     read(path)
       .split(/\r?\n/)
       .map((text, index) => ({ text, path, number: index + 1 }));
   let parsed: HookFile[] | undefined;
-  const policies = (): HookFile[] => (parsed ??= ofHooks.map((path) => parseHooks(linesOf(path))));
+  const hookFiles = (): string[] => linesOf(ALL_HOOKS).flatMap(({ text }) => DIRECTIVE.exec(text)?.[2] ?? []);
+  const policies = (): HookFile[] => (parsed ??= hookFiles().map((path) => parseHooks(linesOf(path))));
 
   function addLine(line: SourceLine, included: Set<string>): void {
     const [, directive, argument = ''] = DIRECTIVE.exec(line.text) ?? [];

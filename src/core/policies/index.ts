@@ -1,6 +1,6 @@
-// The policies, in the order in which the kernel runs them. An earlier one decides first whether a task may start.
+// The policies that have a part in TypeScript, in the order in which the kernel runs it. all-hooks.lua lists their scripts.
 
-import type { Policy } from '../queue/policy.js';
+import type { Policies } from '../queue/policy.js';
 import { backlogPolicy } from './backlog/policy.js';
 import { breakersPolicy } from './breakers/policy.js';
 import { budgetsPolicy } from './budgets/policy.js';
@@ -8,12 +8,10 @@ import { limitsPolicy } from './limits/policy.js';
 import { locksPolicy } from './locks/policy.js';
 import { releasesPolicy } from './releases/policy.js';
 import { routingPolicy } from './routing/policy.js';
-import { suspectsPolicy } from './suspects/policy.js';
 
-export const POLICIES: readonly Policy[] = [
+export const POLICIES: Policies = [
   breakersPolicy,
   routingPolicy,
-  suspectsPolicy,
   limitsPolicy,
   locksPolicy,
   releasesPolicy,

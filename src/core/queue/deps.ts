@@ -7,6 +7,7 @@ import type { Emitter } from '../emitter.js';
 import type { CoreStores } from '../stores.js';
 import type { Dispatcher } from './deliver/dispatcher.js';
 import type { FindUndoable } from './graph/cancellation/undoable.js';
+import type { Policies } from './policy.js';
 import type { PlacementDeps } from './submit/placement.js';
 import type { Limits } from './submit/prepare.js';
 import type { Watermark } from './submit/watermark.js';
@@ -33,6 +34,7 @@ export interface QueueCommandsDeps extends PlacementDeps {
   /** The id of this instance, which is notified when its tasks finish. */
   readonly instance: string;
   readonly limits: Limits & { readonly maxHops: number; readonly maxDescendants: number };
+  readonly policies: Policies;
   /** For the policies. */
   readonly stores: CoreStores;
   readonly values: Values;

@@ -2,12 +2,11 @@
 // budgets. The kernel names no policy: each attaches to it where a task is accepted, starts and finishes.
 //
 // Most of that happens inside the scripts, through the policy's file of hooks (docs/internals/adr/0035). This
-// interface has the rest. Policies run in the order of core/policies/index.ts.
+// interface has the rest. The kernel receives the policies as an argument, and runs them in their order.
 
 import type { RetryPolicy } from '../../base/async/retry.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { RetryAdvice } from '../../base/errors/retry-advice.js';
-import { hookFiles } from '../../base/redis/hooks.js';
 import type { Emitter } from '../emitter.js';
 import type { CoreStores } from '../stores.js';
 import type { SingleTaskSpec, TaskMessage } from '../tasks/contract.js';
@@ -19,8 +18,6 @@ import type { TaskBackup } from './task/backup.js';
 export interface Policy {
   /** Identifies its refusals. */
   readonly name: string;
-  /** Its file of hooks, relative to src/ and without the extension. */
-  readonly hooks: string;
 
   // Accept
   /** Throws if a submission is invalid. */
@@ -47,6 +44,8 @@ export interface Policy {
   rateLimited?(stores: CoreStores, emitter: Emitter, attempt: RateLimited): Promise<void>;
 }
 
+export type Policies = readonly Policy[];
+
 export type Draft = { -readonly [Field in keyof NewTask]: NewTask[Field] };
 
 export interface Provision extends Placed {
@@ -70,21 +69,7 @@ export interface RateLimited {
   readonly pausable: readonly string[] | undefined;
 }
 
-let attached: readonly Policy[] | undefined;
-
-/** Called once, by app/catalog.ts. */
-export function attachPolicies(all: readonly Policy[]): void {
-  attached = all;
-  hookFiles.push(...all.map(({ hooks }) => hooks));
-}
-
-export function policies(): readonly Policy[] {
-  // Without them, a task would silently lose its options.
-  if (attached === undefined) throw new Error('No policies are attached: load app/catalog.ts first.');
-  return attached;
-}
-
-export function refusalError({ policy, details }: Refused): Error {
-  const refusing = policies().find(({ name }) => name === policy);
+export function refusalError({ policy, details }: Refused, policies: Policies): Error {
+  const refusing = policies.find(({ name }) => name === policy);
   return refusing?.refusalError?.(details) ?? InvalidInput('The task', details.join(' '));
 }

@@ -9,6 +9,7 @@ import { InputNotMovable } from '../data/values/errors.js';
 import type { CoreInstance } from '../instance.js';
 import type { RecordChange } from '../journal/changes.js';
 import { mayAccess, requireAccess } from '../permissions.js';
+import { POLICIES } from '../policies/index.js';
 import { refusalError } from '../queue/policy.js';
 import { MAX_PER_ORDER_KEY } from '../queue/submit/rules/order.js';
 import { isForeign, type Owned, requireOwn, storedName } from '../queue/submit/tenant-names.js';
@@ -157,7 +158,7 @@ export class Schedules {
       const budget = scheduledBudget(spec);
       const answer = await schedules.fire(step, task, context, digest, budget);
       if (answer.outcome === 'order_full') throw OrderKeyFull(task.orderKey!, MAX_PER_ORDER_KEY);
-      if (answer.outcome === 'refused') throw refusalError(answer);
+      if (answer.outcome === 'refused') throw refusalError(answer, POLICIES);
       const isRepeat = answer.outcome === 'fired_before' && key !== undefined;
       // The schedule was changed between the two calls: read it again.
       if (answer.outcome !== 'fired' && !isRepeat) continue;

@@ -7,6 +7,7 @@ import { isoTime } from '../../base/time/clock.js';
 import { validate } from '../../base/validation/validate.js';
 import type { BudgetTerms } from '../policies/budgets/contract.js';
 import { checkBudgetTerms } from '../policies/budgets/open.js';
+import { POLICIES } from '../policies/index.js';
 import { withLimitTexts } from '../policies/limits/uses.js';
 import { type Limits, prepareTask } from '../queue/submit/prepare.js';
 import type { NewTask } from '../queue/submit/store.js';
@@ -48,7 +49,7 @@ export function prepareScheduled(
 ): NewTask {
   const later = notBefore === undefined ? {} : { not_before: isoTime(notBefore) };
   const schedule = { name: spec.name, at: isoTime(moment) };
-  return prepareTask(id, { ...spec.task, ...later, schedule }, traceparent, limits);
+  return prepareTask(id, { ...spec.task, ...later, schedule }, traceparent, limits, POLICIES);
 }
 
 /** The budget that each task of the schedule gets, if any. */

@@ -9,6 +9,7 @@ import { type Argument, loadScript, type Reply, runScript } from '../../base/red
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { CoreKeys } from '../catalog.js';
 import type { BudgetTerms } from '../policies/budgets/contract.js';
+import { POLICIES } from '../policies/index.js';
 import { fullAnswer, refusedAnswer, submitAnswer } from '../queue/submit/answers.js';
 import { acceptedTask } from '../queue/submit/arguments.js';
 import type { NewTask, Refused, SubmitContext } from '../queue/submit/store.js';
@@ -189,7 +190,7 @@ export class ScheduleStore {
       ...stepArguments(step, step.moment),
       budget === undefined ? '' : JSON.stringify(budget),
       WATERMARK_PERCENT,
-      ...acceptedTask(task, context, digest),
+      ...acceptedTask(task, context, digest, POLICIES),
     ])) as Reply[];
     switch (reply[0]) {
       case 'fired': {

@@ -4,6 +4,7 @@ import type { Redis } from 'ioredis';
 import type { CoreKeys } from '../catalog.js';
 import { redisBacklog } from '../policies/backlog/redis-store.js';
 import { redisGates } from '../policies/breakers/redis-gates.js';
+import { POLICIES } from '../policies/index.js';
 import { redisPins } from '../policies/releases/redis-pins.js';
 import { redisRouting } from '../policies/routing/redis.js';
 import { redisAttempts } from '../queue/attempt/redis.js';
@@ -32,7 +33,7 @@ export function redisTaskStore(
   const { hasPostgres = false } = options;
   const upkeep = redisUpkeep(connection, hasPostgres);
   return {
-    ...redisNewTasks(connection, upkeep),
+    ...redisNewTasks(connection, upkeep, POLICIES),
     ...redisDispatch(connection),
     ...redisAttempts(connection),
     ...redisWaits(connection, subscriber),

@@ -15,6 +15,7 @@ import { type Entry, MAX_HISTORY, type Trial, WorkflowFull, type WorkflowRecord 
 import type { Emitter } from '../../core/emitter.js';
 import type { Amounts } from '../../core/policies/budgets/contract.js';
 import { openBudget } from '../../core/policies/budgets/open.js';
+import { POLICIES } from '../../core/policies/index.js';
 import { oversize, prepareForeign } from '../../core/queue/submit/prepare.js';
 import { withInputOffloaded } from '../../core/queue/task/large-input.js';
 import type { TaskMessage, TaskOutcome } from '../../core/tasks/contract.js';
@@ -175,7 +176,7 @@ export class Sandbox {
       ...lineage,
     } as TaskMessage;
     const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD };
-    let task = prepareForeign(id, message, TRACEPARENT, { maxPayload: Number.POSITIVE_INFINITY });
+    let task = prepareForeign(id, message, TRACEPARENT, { maxPayload: Number.POSITIVE_INFINITY }, POLICIES);
     if (oversize(task, limits) !== undefined) task = await withInputOffloaded({ values, limits }, task, ROOT);
     await taskCommands.submissions.resubmit(task, { traceparent: TRACEPARENT, root: ROOT, hops: 1 });
   }

@@ -16,6 +16,7 @@ import { extrasIn } from '../../base/telemetry/trace-extras.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
 import { validate } from '../../base/validation/validate.js';
 import { ATTEMPT_HEADER, PASSES_HEADER, REPLAY_HEADER } from '../../core/messaging/subscriptions/held-event.js';
+import { POLICIES } from '../../core/policies/index.js';
 import type { Repin } from '../../core/policies/releases/pin-store.js';
 import { GRACE_MS } from '../../core/queue/attempt/grace.js';
 import { copyOf } from '../../core/queue/attempt/left-inboxes.js';
@@ -167,7 +168,7 @@ async function repin({ tasks, taskCommands }: LetterDeps, request: Repin): Promi
 function uniqueKeyOf(body: Buffer | undefined): UniqueClaim | undefined {
   const message = body?.includes('"unique"') === true ? parametersOf(body) : undefined;
   if (message?.unique === undefined || message.unique.debounce_ms !== undefined) return undefined;
-  return claimOf(message as TaskMessage, body!.toString());
+  return claimOf(message as TaskMessage, body!.toString(), POLICIES);
 }
 
 const deduplicated = (holder: string): ReplayResult =>
@@ -270,7 +271,7 @@ async function storeAgain(
   defaults?: StoredLevel,
 ): Promise<ReplayResult> {
   const traceparent = letter.traceparent ?? task.traceparent ?? newTraceparent(deps.random, true);
-  const record = { ...prepareForeign(id, task, traceparent, deps), ...(defaults && { defaults }) };
+  const record = { ...prepareForeign(id, task, traceparent, deps, POLICIES), ...(defaults && { defaults }) };
   const origin = { traceparent, ...placeOf(id, task) };
   // A message that has no death may be as its publisher wrote it, with a budget or a delay to resolve.
   const outcome = await (letter.death === 0 && defaults === undefined

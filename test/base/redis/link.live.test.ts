@@ -2,7 +2,6 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
-import '../../../src/app/catalog.js';
 import { assemble } from '../../../src/base/redis/includes.js';
 import { link } from '../../../src/base/redis/link.js';
 import { luaText } from '../../../src/base/redis/lua.js';

@@ -1,6 +1,5 @@
 // How the outcome of an attempt counts for its capability.
 
-import '../../../src/app/catalog.js';
 import { breakerResult, isRepeat } from '../../../src/core/policies/breakers/attempt-result.js';
 import type { PastAttempt } from '../../../src/core/tasks/contract.js';
 

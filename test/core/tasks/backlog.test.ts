@@ -1,6 +1,7 @@
 // Invariant: a waiting task has one message, however long it waits, and gets another once that message is lost.
 
 import { sleep } from '../../../src/base/time/clock.js';
+import { POLICIES } from '../../../src/core/policies/index.js';
 import { LONG_QUEUE } from '../../../src/core/queue/deliver/rules/outbox.js';
 import { NO_LIMITS, prepareTask } from '../../../src/core/queue/submit/prepare.js';
 import { readyTasks } from '../../../src/core/queue/task/answers.js';
@@ -155,7 +156,7 @@ it.each([
   const ann = await startDrained();
   await world.until(Promise.all(numbers(backlog).map(ENTRANCES.submitted)));
   const context = { owner: '', traceparent: '', root: 'unsent', hops: 0 };
-  await ports().tasks.submit(prepareTask('unsent', { capability: 'work' }, '', NO_LIMITS), context, '');
+  await ports().tasks.submit(prepareTask('unsent', { capability: 'work' }, '', NO_LIMITS, POLICIES), context, '');
   await world.advance(afterMs);
   expect(await queued()).toBe(messages);
   await world.until(ann.stop());

@@ -1,6 +1,8 @@
 // Every task knows its parent, root, step and labels, however a handler submitted it.
+
 import { capability, workflow } from 'muster';
 import { digestOf } from '../../../src/base/json/digest.js';
+import { POLICIES } from '../../../src/core/policies/index.js';
 import { prepareTask, runIdOfKey } from '../../../src/core/queue/submit/prepare.js';
 import { inherit, type Lineage, originBelow, pathOf } from '../../../src/core/queue/task/lineage.js';
 import { MAX_ANCESTORS } from '../../../src/core/tasks/contract.js';
@@ -124,7 +126,7 @@ it('counts a submission as a repeat of one that had no lineage', async () => {
     ['stored', digestOf(spec)],
     ['restored', 'adopted'],
   ] as const) {
-    await tasks.submit(prepareTask(runIdOfKey(key), spec, '', { maxPayload: 1000 }), context, digest);
+    await tasks.submit(prepareTask(runIdOfKey(key), spec, '', { maxPayload: 1000 }, POLICIES), context, digest);
     const again = await client.submit('leaf', {}, { idempotencyKey: key, parent: root, step: 'new' });
     expect(again.id).toBe(runIdOfKey(key));
   }

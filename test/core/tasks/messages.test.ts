@@ -1,10 +1,11 @@
 // The parsers for bus messages: any input is either parsed completely or rejected with an error code.
+
 import { dirname, join } from 'node:path';
 import * as fc from 'fast-check';
-import '../../../src/app/catalog.js';
 import { fromAmqp, toOptions } from '../../../src/base/bus/codec.js';
 import type { IncomingMessage, OutgoingMessage } from '../../../src/base/bus/port.js';
 import { MusterError } from '../../../src/base/errors/muster-error.js';
+import { POLICIES } from '../../../src/core/policies/index.js';
 import { decodeTask, parseBody } from '../../../src/core/queue/deliver/read-message.js';
 import { prepareForeign } from '../../../src/core/queue/submit/prepare.js';
 import { readReport } from '../../../src/core/tasks/bus-only/read-report.js';
@@ -136,7 +137,7 @@ it('preserves every task field in every envelope and in the stored form', async 
         const decoded = decodeTask(form, limits);
         expect(decoded).toMatchObject({ id, foreign: true, unknown: [] });
         expect(decoded.task).toMatchObject(plain);
-        const stored = JSON.parse(prepareForeign(decoded.id, decoded.task, TRACE, limits).body);
+        const stored = JSON.parse(prepareForeign(decoded.id, decoded.task, TRACE, limits, POLICIES).body);
         expect(stored).toMatchObject(plain);
       }
     }),

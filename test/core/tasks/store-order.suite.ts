@@ -1,4 +1,5 @@
 // TaskStore contract tests for order keys and debounced submissions.
+import { POLICIES } from '../../../src/core/policies/index.js';
 import { prepareTask } from '../../../src/core/queue/submit/prepare.js';
 import { MAX_PER_ORDER_KEY } from '../../../src/core/queue/submit/rules/order.js';
 import { testSeeds } from '../../support/seeds.js';
@@ -188,9 +189,8 @@ export function testOrder(stage: () => Stage): void {
   describe('debounce', () => {
     const submit = (id: string, parameters: unknown, options: object = {}) => {
       const unique = { key: 'pr', debounce_ms: 1000, max_wait_ms: 2500 };
-      const task = prepareTask(id, { capability: 'build', parameters, unique, ...options } as never, '', {
-        maxPayload: 10_000,
-      });
+      const spec = { capability: 'build', parameters, unique, ...options };
+      const task = prepareTask(id, spec as never, '', { maxPayload: 10_000 }, POLICIES);
       return stage().store.submit(task, aContext({ root: id }), '');
     };
     const readyAfter = async (ms: number): Promise<string[]> => {

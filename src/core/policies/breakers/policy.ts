@@ -3,5 +3,4 @@ import type { Policy } from '../../queue/policy.js';
 
 export const breakersPolicy: Policy = {
   name: 'breakers',
-  hooks: 'core/policies/breakers/hooks',
 };

@@ -11,7 +11,6 @@ import { checkBudgetTerms, openBudget, openKeyedBudget } from './open.js';
 
 export const budgetsPolicy: Policy = {
   name: 'budgets',
-  hooks: 'core/policies/budgets/hooks',
   check: ({ terms }) => checkBudgetTerms(terms),
   fields: ({ lineage }) => hashArguments(budgetTaskFields, { budgeted: lineage?.budgeted }),
   provision(stores, submission) {

@@ -15,7 +15,6 @@ declare module '../../queue/submit/store.js' {
 
 export const limitsPolicy: Policy = {
   name: 'limits',
-  hooks: 'core/policies/limits/hooks',
   sharedUse: ({ limits = [] }) =>
     limits.length > 0
       ? "all tenants share the keys of limits; omit 'limits', as those of the tenant apply anyway"

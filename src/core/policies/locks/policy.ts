@@ -15,7 +15,6 @@ declare module '../../queue/submit/store.js' {
 
 export const locksPolicy: Policy = {
   name: 'locks',
-  hooks: 'core/policies/locks/hooks',
   // A lock is not renamed, because it would then not exclude the holders of the name that the caller gave.
   sharedUse({ locks = [] }, tenant) {
     const prefix = keyOfTenant(tenant, '');

@@ -17,7 +17,6 @@ declare module '../../queue/submit/store.js' {
 
 export const releasesPolicy: Policy = {
   name: 'releases',
-  hooks: 'core/policies/releases/hooks',
   prepare(task, _, spec) {
     if (spec.wait_for_release === true) task.waitsForRelease = true;
   },

@@ -14,7 +14,6 @@ declare module '../../queue/submit/store.js' {
 
 export const routingPolicy: Policy = {
   name: 'routing',
-  hooks: 'core/policies/routing/hooks',
   prepare(task, { requires }) {
     if (requires?.length) task.requires = writeTags(requires);
   },

@@ -8,6 +8,7 @@ import type { CoreStores } from '../../stores.js';
 import type { QueueCommands } from '../commands.js';
 import type { ArrivalOrder } from '../deliver/arrival-order.js';
 import type { Dispatcher } from '../deliver/dispatcher.js';
+import type { Policies } from '../policy.js';
 
 /** A subset of Instance. */
 export interface ClaimDeps {
@@ -20,6 +21,7 @@ export interface ClaimDeps {
     readonly names: Names;
   };
   readonly config: Pick<Config, 'MUSTER_PREFIX' | 'MUSTER_MAX_PAYLOAD'>;
+  readonly policies: Policies;
   readonly taskCommands: QueueCommands;
   readonly dispatcher: Dispatcher;
   readonly arrivalOrder: ArrivalOrder;

@@ -19,7 +19,7 @@ import type { Emitter } from '../../emitter.js';
 import type { CoreStores } from '../../stores.js';
 import type { TaskMessage } from '../../tasks/contract.js';
 import type { QueueCommands } from '../commands.js';
-import { policies } from '../policy.js';
+import type { Policies } from '../policy.js';
 import type { TaskBackup } from '../task/backup.js';
 import { attemptFields } from '../task/events.js';
 import { undoneBy } from '../task/rules/of-workflow.js';
@@ -31,6 +31,7 @@ import type { Settlement, Verdict } from './store.js';
 
 export interface SettleDeps {
   readonly tasks: QueueStore;
+  readonly policies: Policies;
   /** For the policies. */
   readonly stores: CoreStores;
   readonly taskCommands: QueueCommands;
@@ -97,7 +98,7 @@ export async function settleAttempt(
   if (end.kind === 'failed' && end.rateLimited === true) {
     // Before settling, which would let the next task start.
     const limited = { advice: end, retry: policyOf(attempt), pausable: attempt.pausable };
-    for (const policy of policies()) await policy.rateLimited?.(deps.stores, emitter, limited);
+    for (const policy of deps.policies) await policy.rateLimited?.(deps.stores, emitter, limited);
     // Read only when needed, so that the grants of other tasks need not carry the count.
     rateLimited = (await whileSettling(deps, attempt, () => tasks.find(id)))?.rate_limited;
   }

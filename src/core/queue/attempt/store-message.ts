@@ -23,7 +23,6 @@ import { type PublishedTask, publishedTask, type TaskMessage } from '../../tasks
 import { deadLetterMalformed } from '../dead-letters/message.js';
 import { orderedBy } from '../deliver/arrival-order.js';
 import { parseBody, publishedAs } from '../deliver/read-message.js';
-import { policies } from '../policy.js';
 import { oweOutcome } from '../replies/owe.js';
 import { asksForReply } from '../replies/request.js';
 import { IdempotencyConflict } from '../task/errors.js';
@@ -131,7 +130,9 @@ export async function storeDelivery(
 /** Lets a published task wait in RabbitMQ until there is room. Held here, it would block the accepted tasks behind it. */
 async function defer(deps: ClaimDeps, task: TaskToClaim, delivery: Delivery, refusal: unknown): Promise<void> {
   const isCapped = !isStoreFull(refusal);
-  const kept = isCapped ? await Promise.all(policies().map((policy) => policy.keepsRefused?.(deps.ports, task))) : [];
+  const kept = isCapped
+    ? await Promise.all(deps.policies.map((policy) => policy.keepsRefused?.(deps.ports, task)))
+    : [];
   if (!kept.includes(true)) await delay(deps, delivery, isCapped);
   delivery.ack();
 }

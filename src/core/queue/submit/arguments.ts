@@ -5,7 +5,7 @@ import { type Argument, jsonForLua } from '../../../base/redis/script.js';
 import type { FailureRule } from '../../tasks/contract.js';
 import { RECHECK_MS } from '../deliver/rules/outbox.js';
 import { isRefusable } from '../graph/cancellation/rules.js';
-import { policies } from '../policy.js';
+import type { Policies } from '../policy.js';
 import { rootOf } from '../task/answers.js';
 import { queueFields } from '../task/keys.js';
 import { lineageFields, pathOf } from '../task/lineage.js';
@@ -32,7 +32,7 @@ const ruleLetter: Record<FailureRule, string> = { fail: 'f', skip: 's', continue
  * Splits a run into script calls of at most 500 tasks and 5,000 dependencies, so that no call blocks Redis for 50 ms
  * and no list exceeds Lua's unpack limit (8,000). Additions to an existing run always fit in one call (rules/graph.ts).
  */
-export function chunkRun(tasks: readonly NewTask[]): Argument[][] {
+export function chunkRun(tasks: readonly NewTask[], policies: Policies): Argument[][] {
   const chunks: Argument[][] = [[]];
   let count = 0;
   let edges = 0;
@@ -50,7 +50,7 @@ export function chunkRun(tasks: readonly NewTask[]): Argument[][] {
     const key = task.id.slice(task.id.indexOf('.') + 1);
     const all = task.dependencies.map((dependency) => `${ruleLetter[dependency.rule]}:${dependency.key}`);
     const first = all.slice(0, CHUNK_EDGES);
-    const fields = taskFields(task);
+    const fields = taskFields(task, policies);
     room(first.length).push(
       ...['T', key, task.body, task.deadlineAt ?? '', task.requiresApproval ? 1 : '', task.orderKey ?? ''],
       ...[fields.length, ...fields, first.length, ...first],
@@ -64,7 +64,7 @@ export function chunkRun(tasks: readonly NewTask[]): Argument[][] {
 }
 
 /** The fields of a task's hash: field, value, field, value, ... */
-export function taskFields(task: NewTask): (string | number)[] {
+function taskFields(task: NewTask, policies: Policies): (string | number)[] {
   const fields = hashArguments(queueFields, {
     capability: task.capability,
     priority: task.priority,
@@ -87,7 +87,7 @@ export function taskFields(task: NewTask): (string | number)[] {
     queued_for: task.hasMessage === true ? 1 : undefined,
     body_tail: task.unique?.debounce?.tail,
   });
-  for (const policy of policies()) if (policy.fields !== undefined) fields.push(...policy.fields(task));
+  for (const policy of policies) if (policy.fields !== undefined) fields.push(...policy.fields(task));
   const { lineage } = task;
   if (lineage === undefined) return fields;
   const labels = lineage.labels && JSON.stringify(lineage.labels);
@@ -141,9 +141,15 @@ function countSameTenant(tasks: readonly NewTask[]): number {
  * The arguments for a standalone task, as accept.lua reads them. With `assigns`, it may be assigned to an agent with a
  * free slot.
  */
-export function acceptedTask(task: NewTask, context: SubmitContext, digest: string, assigns = false): Argument[] {
+export function acceptedTask(
+  task: NewTask,
+  context: SubmitContext,
+  digest: string,
+  policies: Policies,
+  assigns = false,
+): Argument[] {
   const { unique } = task;
-  const record = taskFields(task);
+  const record = taskFields(task, policies);
   record.push(...contextFields(context, rootOf(task.id)));
   if (digest !== '') record.push(queueFields.digest.stored, digest);
   // A key held for a fixed window is not released when the task ends, so the task does not store it.

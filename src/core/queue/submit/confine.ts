@@ -6,7 +6,7 @@ import { validate } from '../../../base/validation/validate.js';
 import type { Scope } from '../../access/contract.js';
 import { forbiddenStart, statedScope, tenantWithin } from '../../access/rules.js';
 import { orderKey, type SingleTaskSpec, uniqueness } from '../../tasks/contract.js';
-import { policies } from '../policy.js';
+import type { Policies } from '../policy.js';
 import type { Origin } from '../task/origin.js';
 import { RUN_PATTERN } from '../task/rules/of-pattern.js';
 import { undoneBy } from '../task/rules/of-workflow.js';
@@ -38,10 +38,10 @@ export function withKeysOf<Spec extends Keyed>(tenant: string, spec: Spec): Spec
  * The task as it is stored for a caller with this scope: it belongs to one of the caller's tenants, and so do the keys
  * that it names. Throws FORBIDDEN or INVALID_INPUT.
  */
-export function confine<Spec extends SingleTaskSpec>(spec: Spec, scope: Scope | undefined): Spec {
+export function confine<Spec extends SingleTaskSpec>(spec: Spec, scope: Scope | undefined, policies: Policies): Spec {
   if (scope === undefined) return spec;
   const tenant = scope.tenants && tenantWithin(scope, spec.tenant, WHAT);
-  const why = forbiddenStart(scope, [spec.capability]) ?? (tenant && sharedUse(spec, tenant, scope));
+  const why = forbiddenStart(scope, [spec.capability]) ?? (tenant && sharedUse(spec, tenant, scope, policies));
   if (why !== undefined) throw Forbidden(WHAT, why);
   return tenant === undefined ? spec : withKeysOf(tenant, { ...spec, tenant });
 }
@@ -54,8 +54,8 @@ export const scopeOfSubmission = ({ scope, parent, payer }: Origin): Scope | und
   parent === undefined || parent === payer ? scope : statedScope(scope);
 
 /** How the task would reach something that all tenants share, or undefined if it does not. */
-function sharedUse(spec: SingleTaskSpec, tenant: string, scope: Scope): string | undefined {
-  for (const policy of policies()) {
+function sharedUse(spec: SingleTaskSpec, tenant: string, scope: Scope, policies: Policies): string | undefined {
+  for (const policy of policies) {
     const shared = policy.sharedUse?.(spec, tenant);
     if (shared !== undefined) return shared;
   }

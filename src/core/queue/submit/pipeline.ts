@@ -5,7 +5,6 @@
 import { BrokerUnavailable, Throttled } from '../../../base/errors/errors.js';
 import { checkColocated, isSpread } from '../../../base/partitions.js';
 import type { QueueCommandsDeps } from '../deps.js';
-import { policies } from '../policy.js';
 import { withInputOffloaded } from '../task/large-input.js';
 import { withDefaults } from '../task/lineage.js';
 import type { Origin } from '../task/origin.js';
@@ -61,7 +60,9 @@ function checkAccepting({ bus }: QueueCommandsDeps): void {
 async function place(deps: QueueCommandsDeps, request: SubmitRequest, origin: Origin): Promise<Placed> {
   if (request.message === 'restored') return { id: request.id!, origin, tasks: request.tasks };
   refuseChosenId(origin.scope, request.id);
-  const tasks = request.tasks.map((task) => confine(withDefaults(task, origin), scopeOfSubmission(origin)));
+  const tasks = request.tasks.map((task) =>
+    confine(withDefaults(task, origin), scopeOfSubmission(origin), deps.policies),
+  );
   const { key } = request;
   const given = request.appendTo ?? request.id;
   // A key must always map to the same partition, even if partitions are added.
@@ -72,7 +73,7 @@ async function place(deps: QueueCommandsDeps, request: SubmitRequest, origin: Or
   let id = given ?? ofKey ?? newRunId(deps, request.tasks, origin);
   if (isSpread(id)) id = await atTenantLimits(deps, id, request.tasks, origin, given === undefined);
   checkColocated(id, request.tasks);
-  for (const policy of policies()) policy.check?.(request);
+  for (const policy of deps.policies) policy.check?.(request);
   return { id, origin, tasks };
 }
 
@@ -103,7 +104,7 @@ async function provision(
   const entrance = await deps.watermark.entrance(id, origin, writesFirst(request));
   if (entrance.refusal !== undefined) return entrance;
   const submission = { ...placed, request, records, entrance, backup };
-  for (const policy of policies()) {
+  for (const policy of deps.policies) {
     const pending = policy.provision?.(deps.stores, submission);
     const refusal = pending && (await pending);
     if (refusal !== undefined) return closedBy(refusal);

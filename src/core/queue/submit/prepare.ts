@@ -20,7 +20,7 @@ import {
   type TaskMessage,
   taskMessage,
 } from '../../tasks/contract.js';
-import { type Draft, policies } from '../policy.js';
+import type { Draft, Policies } from '../policy.js';
 import { exemptBytes, INHERITED, type Inherited, lineageOf } from '../task/lineage.js';
 import { keyOfTenant } from './confine.js';
 import { validateRun } from './rules/graph.js';
@@ -67,6 +67,7 @@ function toNewTask(
   dependencies: NewTask['dependencies'],
   traceparent: string,
   limits: Limits,
+  policies: Policies,
 ): NewTask {
   const message: TaskMessage = {
     id,
@@ -86,7 +87,7 @@ function toNewTask(
     dependencies,
     requiresApproval: spec.constraints?.requires_approval === true,
   };
-  for (const policy of policies()) policy.prepare?.(task, message, given);
+  for (const policy of policies) policy.prepare?.(task, message, given);
   const body = stringify(message, `The task '${id}'`);
   task.body = body;
   const lineage = lineageOf(spec);
@@ -111,22 +112,41 @@ function toNewTask(
   }
   if (lineage !== undefined) task.lineage = lineage;
   if (spec.order_key !== undefined) task.orderKey = spec.order_key;
-  if (spec.unique !== undefined) task.unique = claimOf(message, body);
+  if (spec.unique !== undefined) task.unique = claimOf(message, body, policies);
   return task;
 }
 
 /** The record of a standalone task. `spec` must already be validated against singleTaskSpec. */
-export function prepareTask(id: string, spec: TaskTemplate, traceparent: string, limits: Limits): NewTask {
-  return toNewTask(id, spec.budget === undefined ? spec : { ...spec, budgeted: true }, [], traceparent, limits);
+export function prepareTask(
+  id: string,
+  spec: TaskTemplate,
+  traceparent: string,
+  limits: Limits,
+  policies: Policies,
+): NewTask {
+  return toNewTask(
+    id,
+    spec.budget === undefined ? spec : { ...spec, budgeted: true },
+    [],
+    traceparent,
+    limits,
+    policies,
+  );
 }
 
 /**
  * The record of a task published by another program. Throws INVALID_INPUT. Also validates messages with the app id
  * 'muster', because any program can set it.
  */
-export function prepareForeign(id: string, task: TaskMessage, traceparent: string, limits: Limits): NewTask {
+export function prepareForeign(
+  id: string,
+  task: TaskMessage,
+  traceparent: string,
+  limits: Limits,
+  policies: Policies,
+): NewTask {
   validate(taskMessage.shape.id, id, 'The task id');
-  return toNewTask(id, validate(taskMessage, task, 'The task message'), [], traceparent, limits);
+  return toNewTask(id, validate(taskMessage, task, 'The task message'), [], traceparent, limits, policies);
 }
 
 const NOT_COMPARED: readonly string[] = [
@@ -225,6 +245,7 @@ export function prepareRun(
   spec: RunSpec,
   traceparent: string,
   limits: Limits,
+  policies: Policies,
   existing: ReadonlySet<string> = new Set(),
   shared: Inherited & Pick<TaskMessage, 'submitted_by'> = {},
 ): NewTask[] {
@@ -240,7 +261,7 @@ export function prepareRun(
   const common = added.some(([, value]) => value !== undefined) ? Object.fromEntries(added) : undefined;
   const tasks = keyed.map((task, i) => {
     const spec = common === undefined ? task : { ...task, ...common };
-    return toNewTask(joinTaskId(run, task.key), spec, unique(dependencies[i]!), traceparent, limits);
+    return toNewTask(joinTaskId(run, task.key), spec, unique(dependencies[i]!), traceparent, limits, policies);
   });
   validateOrder(tasks);
   return tasks;

@@ -68,11 +68,11 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
   }
 
   async build({ id, origin, tasks: [placed] }: Placed): Promise<NewTask[]> {
-    const { tasks, limits, storeTime } = this.#writer.deps;
+    const { tasks, limits, policies, storeTime } = this.#writer.deps;
     const { kind, hasMessage, publishedIn, fingerprint, reply, waitlisted, expiresInMs } = this.#published;
     let spec = placed!;
     if (kind !== 'restored' && hasTenantKeys(spec)) spec = await withStoredKeysOfOne(tasks, id, spec);
-    const record = prepareTask(id, spec, origin.traceparent, limits);
+    const record = prepareTask(id, spec, origin.traceparent, limits, policies);
     if (waitlisted?.heldUntil !== undefined) Object.assign(record, { notBefore: waitlisted.heldUntil, isHeld: true });
     const arrival: Partial<NewTask> = {
       hasMessage,
@@ -101,7 +101,8 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
     if (kind === 'replayed') return undefined;
     // Without a unique key, it differs from every submission that was merged.
     if (task.unique === undefined) return FROM_MESSAGE;
-    return digestOfPublished(prepareTask(id, { ...task, assigned_to: stated.assigned_to }, '', NO_LIMITS));
+    const written = { ...task, assigned_to: stated.assigned_to };
+    return digestOfPublished(prepareTask(id, written, '', NO_LIMITS, this.#writer.deps.policies));
   }
 
   async conclude(

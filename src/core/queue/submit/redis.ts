@@ -4,6 +4,7 @@ import { batchedOn } from '../../../base/redis/in-process.js';
 import { type Argument, loadReader, loadScript, type Reply } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { unlessArchived } from '../../ports/archive/refusal.js';
+import type { Policies } from '../policy.js';
 import { type Released, readyTasks, releasedTasks } from '../task/answers.js';
 import { BATCH, type TaskConnection } from '../task/connection.js';
 import type { QueueStore } from '../task/store.js';
@@ -35,7 +36,11 @@ interface Submission {
   readonly assigns: boolean | undefined;
 }
 
-export function redisNewTasks({ redis, keys, execute }: TaskConnection, { release }: Pick<TaskUpkeepStore, 'release'>) {
+export function redisNewTasks(
+  { redis, keys, execute }: TaskConnection,
+  { release }: Pick<TaskUpkeepStore, 'release'>,
+  policies: Policies,
+) {
   const submit = batchedOn(redis, BATCH, submitBatch);
 
   async function submitBatch(items: readonly Submission[]): Promise<Reply[]> {
@@ -43,7 +48,7 @@ export function redisNewTasks({ redis, keys, execute }: TaskConnection, { releas
     for (const { task, context, digest, assigns } of items) {
       const { maxDescendants: max, root, watermark = '' } = context;
       args.push(watermark, max === undefined ? '' : `${max} ${root}`, lineageArgument(task, context));
-      args.push(...acceptedTask(task, context, digest, assigns));
+      args.push(...acceptedTask(task, context, digest, policies, assigns));
     }
     return (await execute(scripts.submit, args)) as Reply[];
   }
@@ -58,7 +63,7 @@ export function redisNewTasks({ redis, keys, execute }: TaskConnection, { releas
 
     async submitRun(run, context) {
       if (run.append) validateAddition(run.tasks);
-      const chunks = chunkRun(run.tasks);
+      const chunks = chunkRun(run.tasks, policies);
       const send = async (i: number): Promise<Reply[]> => {
         const mode = run.append ? 'append' : i === 0 ? 'new' : 'more';
         const head = runHead(run, context, { mode, last: i === chunks.length - 1, total: run.tasks.length });

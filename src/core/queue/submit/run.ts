@@ -93,6 +93,7 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
       joined === undefined ? owned : withFreeKeys({ ...owned, labels: joined.labels }, names),
       origin.traceparent,
       NO_LIMITS,
+      this.#writer.deps.policies,
       joined?.keys,
       { ...inherited, submitted_by: submitterOf(origin) },
     );

@@ -56,7 +56,7 @@ export class SingleSubmission implements Submission<SubmitAnswer, Submitted> {
     const isPlain =
       (submitted_by ?? source_id ?? origin.parent ?? origin.untrusted ?? origin.traceExtras ?? labels) === undefined;
     const template = isPlain ? spec : { ...spec, ...inherit(origin, labels), submitted_by, source_id };
-    this.#built = prepareTask(id, template, origin.traceparent, NO_LIMITS);
+    this.#built = prepareTask(id, template, origin.traceparent, NO_LIMITS, this.#writer.deps.policies);
     if (origin.reply !== undefined) Object.assign(this.#built, { reply: JSON.stringify(origin.reply) });
     if (isRepeatable(this.request)) this.#digest = digestOf(withoutStep(this.#spec));
     return [this.#built];

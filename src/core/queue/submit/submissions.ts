@@ -54,9 +54,9 @@ export class Submissions {
 
   /** Rejects with IDEMPOTENCY_CONFLICT unless the stored task with this id matches `spec`, apart from dependencies. */
   async requireInRun(id: string, spec: Omit<SingleTaskSpec, 'budget'>, key: string): Promise<void> {
-    const { tasks } = this.#deps;
+    const { tasks, policies } = this.#deps;
     const { labels } = await readJoined(tasks, splitTaskId(id).run);
-    const task = prepareTask(id, { ...spec, workflow_type: labels?.workflow_type }, '', NO_LIMITS);
+    const task = prepareTask(id, { ...spec, workflow_type: labels?.workflow_type }, '', NO_LIMITS, policies);
     if ((await findSame(tasks, task, spec)) !== undefined) return;
     const [handoffs, body, known] = await Promise.all([tasks.handoffs(id), tasks.body(id), tasks.find(id)]);
     if (body === undefined) throw IdempotencyConflict(key);
@@ -85,7 +85,8 @@ export class Submissions {
 
   /** Restores a task that was among the store's lost writes. A task from a run is restored as a standalone task. */
   async storeAgain({ id, body, traceparent, root, hops }: LostTask): Promise<void> {
-    const task = prepareForeign(id, JSON.parse(body) as TaskMessage, traceparent, this.#deps.limits);
+    const { limits, policies } = this.#deps;
+    const task = prepareForeign(id, JSON.parse(body) as TaskMessage, traceparent, limits, policies);
     await this.#deps.backup?.prepare(task, true);
     await this.resubmit(task, { traceparent, root, hops });
   }

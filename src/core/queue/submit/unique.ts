@@ -5,7 +5,7 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { canonical } from '../../../base/json/digest.js';
 import { splitTaskId } from '../../../base/names.js';
 import type { TaskMessage } from '../../tasks/contract.js';
-import { policies } from '../policy.js';
+import type { Policies } from '../policy.js';
 import { pathOf } from '../task/lineage.js';
 import type { NewTask, UniqueClaim } from './store.js';
 
@@ -18,7 +18,7 @@ const digestOf = (text: string): string => hash('sha256', text, 'base64url').sli
 export const digestOfKey = (capability: string, key: string): string => digestOf(`${capability}\0${key}`);
 
 /** `message` has `unique`, and `body` is its JSON. Throws INVALID_INPUT if its options exclude each other. */
-export function claimOf(message: TaskMessage, body: string): UniqueClaim {
+export function claimOf(message: TaskMessage, body: string, policies: Policies): UniqueClaim {
   const { key, for: span = 'until_finished', debounce_ms: ms, max_wait_ms: maxWaitMs } = message.unique!;
   const problem = debounceProblem(message);
   if (problem !== undefined) throw InvalidInput('The task', problem);
@@ -28,7 +28,7 @@ export function claimOf(message: TaskMessage, body: string): UniqueClaim {
   }
   const end = body.indexOf(PARAMETERS) + PARAMETERS.length + JSON.stringify(message.parameters).length;
   const debounce = { ms, maxWaitMs, tail: Buffer.byteLength(body.slice(end)) };
-  return { digest: digestOf(debounceScope(message)), until: 'started', debounce };
+  return { digest: digestOf(debounceScope(message, policies)), until: 'started', debounce };
 }
 
 function debounceProblem({ unique, not_before, constraints }: TaskMessage): string | undefined {
@@ -46,7 +46,7 @@ function debounceProblem({ unique, not_before, constraints }: TaskMessage): stri
  * Submissions merge only if they have the same owner and need the same resources. Otherwise an input would be charged
  * to another customer, be cancelled with another subtree, run without its locks, or lose its mark.
  */
-function debounceScope(message: TaskMessage): string {
+function debounceScope(message: TaskMessage, policies: Policies): string {
   const { capability, tenant, labels, budgeted = false, submitted_by, order_key, assigned_to, unique } = message;
   return canonical({
     capability,
@@ -60,7 +60,7 @@ function debounceScope(message: TaskMessage): string {
       read_by: message.untrusted?.read_by,
       ...tiesToTree(message),
     },
-    needs: Object.assign({ order_key, assigned_to }, ...policies().map((policy) => policy.needs?.(message))),
+    needs: Object.assign({ order_key, assigned_to }, ...policies.map((policy) => policy.needs?.(message))),
   });
 }
 

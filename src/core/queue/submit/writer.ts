@@ -9,7 +9,7 @@ import type { RootTerms, TaskMessage, TaskSpec } from '../../tasks/contract.js';
 import type { QueueCommandsDeps } from '../deps.js';
 import { cancelledText } from '../graph/cancellation/rules.js';
 import type { TreeCanceller } from '../graph/cancellation/sweep.js';
-import { policies, refusalError } from '../policy.js';
+import { refusalError } from '../policy.js';
 import type { SubmittedWith } from '../task/backup.js';
 import { OrderKeyFull, TooManyDescendants, TreeCancelled } from '../task/errors.js';
 import type { Origin } from '../task/origin.js';
@@ -147,7 +147,7 @@ export class TaskWriter {
   ): Promise<Answer | { readonly outcome: 'too_many' }> {
     if (max === undefined) return store();
     const add = (count: number) =>
-      Promise.all(policies().map((policy) => policy.addDescendants?.(this.deps.stores, root, count, max)));
+      Promise.all(this.deps.policies.map((policy) => policy.addDescendants?.(this.deps.stores, root, count, max)));
     if ((await add(tasks)).includes(false)) return { outcome: 'too_many' };
     const answer = await store();
     if (answer.outcome !== 'accepted') await add(-tasks);
@@ -187,7 +187,7 @@ export class TaskWriter {
   ): Promise<Error> {
     switch (answer.outcome) {
       case 'refused':
-        return refusalError(answer);
+        return refusalError(answer, this.deps.policies);
       case 'full':
         return entrance?.refusal ?? storeFull(answer.memory);
       case 'order_full':

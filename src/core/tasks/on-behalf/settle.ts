@@ -142,6 +142,7 @@ export async function settleForDeps(instance: CoreInstance): Promise<SettleForDe
   void instance.breakers.start();
   return {
     tasks,
+    policies: instance.policies,
     stores: ports,
     taskCommands,
     clock,

@@ -14,6 +14,7 @@ import { announceStart } from '../../queue/attempt/claim.js';
 import { graceMsOf } from '../../queue/attempt/grace.js';
 import type { AttemptEnd } from '../../queue/attempt/rules/verdict.js';
 import { type EndedAttempt, failureOf, isCausedByStore, settleAttempt, unstarted } from '../../queue/attempt/settle.js';
+import type { Policies } from '../../queue/policy.js';
 import type { TaskBackup } from '../../queue/task/backup.js';
 import { Suspended } from '../../queue/task/errors.js';
 import { withInputLoaded } from '../../queue/task/large-input.js';
@@ -37,6 +38,7 @@ import { awaitSiblings } from './siblings.js';
 import { AttemptWork } from './untrusted.js';
 
 export interface ExecutorDeps extends AttemptDeps {
+  readonly policies: Policies;
   readonly stores: CoreStores;
   readonly backup?: TaskBackup | undefined;
   readonly random: Random;

@@ -6,6 +6,7 @@ import { isoTime } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
 import { openBudget } from '../../policies/budgets/open.js';
 import { restoreBudget } from '../../policies/budgets/restore.js';
+import { POLICIES } from '../../policies/index.js';
 import { NO_LIMITS, prepareForeign, prepareTask } from '../../queue/submit/prepare.js';
 import type { NewTask, SubmitContext } from '../../queue/submit/store.js';
 import type { SubmittedWith } from '../../queue/task/backup.js';
@@ -168,7 +169,7 @@ function taskOf(history: StoredWorkflow, submission: Submission, now: number): N
   const { id, isHidden, isApproved, ended, owner = now, firstOwner = owner } = history;
   const { body, traceparent, dependencies } = submission;
   const { notBefore, risk, requiresApproval, unique, ...task } = {
-    ...prepareForeign(id, JSON.parse(body) as TaskMessage, traceparent, NO_LIMITS),
+    ...prepareForeign(id, JSON.parse(body) as TaskMessage, traceparent, NO_LIMITS, POLICIES),
     body,
     ...(isHidden !== true && { defaults: history.defaults ?? '0.2' }),
     ...(history.release !== undefined && { release: history.release }),
@@ -235,7 +236,7 @@ async function storeUndoTask(instance: CoreInstance, workflow: Task, history: St
   const dependencies = hasBegun ? [] : ([{ key, rule: 'continue' }] as const);
   // It would not inherit a release that Redis has lost.
   const pin = workflow.pinned === true && { release: workflow.release };
-  const task = { ...prepareTask(id, spec, traceparent, NO_LIMITS), dependencies, ...pin };
+  const task = { ...prepareTask(id, spec, traceparent, NO_LIMITS, POLICIES), dependencies, ...pin };
   const stored = await store(instance, task, { traceparent, root, hops: hops + 1, digest: '', labels });
   if (typeof stored !== 'string') instance.taskCommands.release(stored);
   else if (stored !== 'task_exists') throw WorkflowNotRecovered(id, stored);

@@ -10,6 +10,7 @@ import { secretNameProblem } from '../../../base/process/secrets.js';
 import { validate } from '../../../base/validation/validate.js';
 import { InputNotMovable } from '../../../core/data/values/errors.js';
 import { checkBudgetTerms } from '../../../core/policies/budgets/open.js';
+import { POLICIES } from '../../../core/policies/index.js';
 import { prepareTask } from '../../../core/queue/submit/prepare.js';
 import { RUN_PATTERN } from '../../../core/queue/task/rules/of-pattern.js';
 import { checkPattern } from '../patterns/check.js';
@@ -41,7 +42,7 @@ export function checkTrigger(spec: unknown, config: Config, isLocal: boolean): C
   const { task } = validate(z.object({ task: plannedTask }), { task: sample }, 'The trigger');
   checkBudgetTerms(task);
   const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD, tooLarge: InputNotMovable };
-  prepareTask('trigger', task, `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01`, limits);
+  prepareTask('trigger', task, `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01`, limits, POLICIES);
   return checked;
 }
 

@@ -13,6 +13,7 @@ import { errorMessage } from '../../../base/errors/record.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { extrasIn, type TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { newTraceparent, parseTraceparent } from '../../../base/telemetry/tracing.js';
+import { POLICIES } from '../../../core/policies/index.js';
 import { refusalError } from '../../../core/queue/policy.js';
 import { oweStored } from '../../../core/queue/replies/owe.js';
 import { isForeign, type Owned, ownedBy } from '../../../core/queue/submit/tenant-names.js';
@@ -268,7 +269,7 @@ async function start(
   // A delivery that is stored for its rate counts as accepted, so no cap would refuse its work later.
   if (refusal !== undefined && isAccepted !== true) {
     const capped = await instance.ports.tasks.fullCap([{ ...task, id: idOfKey(trigger.name, receipts.keys[0]) }]);
-    if (capped !== undefined) throw refusalError(capped);
+    if (capped !== undefined) throw refusalError(capped, POLICIES);
   }
   if (refusal !== undefined) return refusal;
   const spec = { ...task, labels: { ...task.labels, ...labelsOf(trigger.name, cause?.triggers ?? []) } };

@@ -8,6 +8,7 @@ import { NAME_PATTERN, RUN_PATTERN } from '../../../base/names.js';
 import { isKnown } from '../../../base/partitions.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import type { CoreInstance } from '../../../core/instance.js';
+import { POLICIES } from '../../../core/policies/index.js';
 import { isWorthRetrying } from '../../../core/queue/attempt/store-message.js';
 import { NO_LIMITS, prepareTask } from '../../../core/queue/submit/prepare.js';
 import { removeRejectedRow } from '../../../core/tasks/submit/rejected-row.js';
@@ -36,7 +37,13 @@ export async function storeRejected(instance: CoreInstance, task: RejectedTask, 
   const { ports, emitter } = instance;
   const { id, capability, tenant } = task;
   const traceparent = newTraceparent(ports.random, false);
-  const record = prepareTask(id, { capability, tenant, parameters: {}, not_before: NEVER }, traceparent, NO_LIMITS);
+  const record = prepareTask(
+    id,
+    { capability, tenant, parameters: {}, not_before: NEVER },
+    traceparent,
+    NO_LIMITS,
+    POLICIES,
+  );
   const context = { owner: '', traceparent, root: id, hops: 0, mergeDigest: DIGEST };
   const { outcome } = await ports.tasks.submit(record, context, DIGEST, false);
   if (outcome !== 'accepted' && outcome !== 'duplicate') return;

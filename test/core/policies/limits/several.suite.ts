@@ -1,5 +1,7 @@
 // Several limits per task, limits with locks, patterns and weights, on both stores.
+
 import * as fc from 'fast-check';
+import { POLICIES } from '../../../../src/core/policies/index.js';
 import type { Verdict } from '../../../../src/core/queue/attempt/store.js';
 import { prepareTask } from '../../../../src/core/queue/submit/prepare.js';
 import type { NewTask } from '../../../../src/core/queue/submit/store.js';
@@ -114,7 +116,11 @@ export function testSeveralLimits(make: () => Promise<LimitStoreWorld>): void {
       const debounce = (id: string, weight: number) => {
         const needs = { limits: [{ key: 'api', weight }, 'customer:Acme'], locks: ['db:a'] };
         const spec = { capability: 'build', parameters: id, unique: { key: 'k', debounce_ms: 100 }, ...needs };
-        return world.store.submit(prepareTask(id, spec, '', { maxPayload: 1000 }), aContext({ root: id }), '');
+        return world.store.submit(
+          prepareTask(id, spec, '', { maxPayload: 1000 }, POLICIES),
+          aContext({ root: id }),
+          '',
+        );
       };
       await submit('holder', 'customer:Acme');
       await debounce('first', 1);
