@@ -1,5 +1,6 @@
-// The Jest projects. test/tiers/ assigns the files to them, and them to the tiers (docs/internals/testing.md).
-const { ignoredBy } = require('./test/tiers/index.cjs');
+// The Jest projects. The suffix of a test file selects one, and test/tiers/ assigns them to the commands.
+const { TARGET } = require('./test/support/compile.cjs');
+const { SUFFIXES } = require('./test/tiers/index.cjs');
 
 /** Jest does not escape <rootDir> in a regular expression. */
 const ROOT_PATTERN = __dirname.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
@@ -7,7 +8,7 @@ const ROOT_PATTERN = __dirname.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
 const swc = [
   '@swc/jest',
   {
-    jsc: { parser: { syntax: 'typescript' }, target: 'es2023' },
+    jsc: { parser: { syntax: 'typescript' }, target: TARGET },
     module: { type: 'commonjs' },
     sourceMaps: true,
   },
@@ -32,7 +33,6 @@ const ES_MODULES = [
 ];
 
 const common = {
-  setupFilesAfterEnv: [...SETUP, ...support('omit-certificates.cjs')],
   testRunner: '<rootDir>/test/support/runner/index.cjs',
   // The remaining options concern the files that run in the sandbox. The others are loaded by register.cjs.
   testEnvironment: '<rootDir>/test/support/environment.cjs',
@@ -60,16 +60,26 @@ const common = {
   modulePathIgnorePatterns: [`${ROOT_PATTERN}/.muster/`, `${ROOT_PATTERN}/site/`, `${ROOT_PATTERN}/.dist-`],
 };
 
-/** Jest runs these only if a file of the project is selected. */
-const withServers = {
+/** Jest runs the global hooks only if a file of the project is selected. */
+const withServers = (...setup) => ({
   globalSetup: '<rootDir>/test/support/global-setup.cjs',
   globalTeardown: '<rootDir>/test/support/global-teardown.cjs',
-};
-const withoutServers = { setupFilesAfterEnv: [...common.setupFilesAfterEnv, ...support('hide-servers.cjs')] };
+  setupFilesAfterEnv: [...SETUP, ...support('with-servers.cjs', ...setup)],
+});
+const withoutServers = { setupFilesAfterEnv: [...SETUP, ...support('without-servers.cjs', 'omit-certificates.cjs')] };
+
+/** The tests in which the two versions of the AI SDK differ most, and with MUSTER_TEST_CASES=all every one that uses it. */
+const AI_TESTS =
+  process.env.MUSTER_TEST_CASES === 'all'
+    ? ['{ai,chat}/**/*']
+    : ['ai/{application,messages,parts,provider-errors,providers,stream-replays,version}.*', 'chat/tool-outcomes.*'];
 
 /** Runs the unit tests of muster/ai again with version 7 of the AI SDK, whose packages are ES modules. */
 const withAi7 = {
   ...withoutServers,
+  testMatch: AI_TESTS.map((files) => `<rootDir>/test/integrations/${files}test.ts`),
+  // The stores in these folders do not use the SDK.
+  testPathIgnorePatterns: ['\\.(live|full)\\.test\\.ts$', '/ai/models/', '/chat/conversations/'],
   moduleNameMapper: { ...common.moduleNameMapper, '^(zod/.*)\\.js$': '$1.cjs' },
   resolver: '<rootDir>/test/support/resolve-ai-7.cjs',
   testEnvironmentOptions: { isolated: true },
@@ -81,29 +91,31 @@ const withAi7 = {
 
 const project = (displayName, options) => ({
   ...common,
-  ...options,
   displayName,
-  testMatch: ['<rootDir>/test/**/*.test.ts'],
-  testPathIgnorePatterns: ignoredBy(displayName).map((path) => `${ROOT_PATTERN}/test/${path}`),
+  testMatch: [`<rootDir>/test/**/*.${displayName}.test.ts`],
+  ...options,
 });
 
 module.exports = {
   projects: [
-    project('unit', withoutServers),
-    project('smoke', withServers),
-    project('slow-unit', withoutServers),
+    project('unit', {
+      ...withoutServers,
+      testMatch: ['<rootDir>/test/**/*.test.ts'],
+      testPathIgnorePatterns: [`\\.(${SUFFIXES.join('|')})\\.test\\.ts$`],
+    }),
+    project('smoke', withServers('omit-certificates.cjs')),
+    project('slow', withoutServers),
     project('ai-7', withAi7),
-    project('integration', withServers),
-    project('long', withServers),
-    project('extended', { ...withServers, setupFilesAfterEnv: SETUP }),
+    project('live', withServers('omit-certificates.cjs')),
+    project('full', withServers()),
   ],
   // Longer than the deadline of eventually(), whose failure shows the last value that it saw.
   testTimeout: 120_000,
   // Tests often wait for servers, so four workers keep two cores busy. With more, leases and timeouts expire for lack of CPU time.
   maxWorkers: 4,
+  showSeed: true,
   testSequencer: '<rootDir>/test/support/sequencer.cjs',
   // After a connection has closed, timers of the Redis client run for up to five more seconds. What outlives this time is a leak.
   workerGracefulExitTimeout: 6000,
-  // Jest does not free all modules of a file that ran in the sandbox.
-  workerIdleMemoryLimit: '1GB',
+  // Do not set workerIdleMemoryLimit: Jest kills a large worker after it has sent it the next file, and starts that again.
 };

@@ -3,7 +3,7 @@
 // `full` then takes names of parts, or `--list`. The other arguments go to Jest; a path selects files of any tier.
 const { randomInt } = require('node:crypto');
 const { join } = require('node:path');
-const { TIERS, WITH_SERVERS, mayRerun } = require('../test/tiers/index.cjs');
+const { TIERS, WITH_SERVERS } = require('../test/tiers/index.cjs');
 const { build, fail, installDependencies, requireNode, root, run, say } = require('./install/prepare.cjs');
 const { runTests, selectsFiles } = require('./test/run.cjs');
 const { PARTS, listParts, selectPart, selectProjects } = require('./test/parts.cjs');
@@ -13,7 +13,7 @@ const { skippedGuards } = require('./test/skips.cjs');
 const { keepTimes } = require('./test/times.cjs');
 
 /** The projects of each command other than `full`. */
-const COMMANDS = { fast: TIERS.fast, integration: TIERS.ci, slow: [...TIERS.ci, ...TIERS.full] };
+const COMMANDS = { fast: TIERS.fast, integration: TIERS.ci };
 const MAX_SEED = 1_000_000;
 
 const TSC = 'node_modules/typescript/bin/tsc';
@@ -24,7 +24,7 @@ const CHECKS = {
     'Type check of the dashboard': [TSC, '--noEmit', '-p', 'src/interfaces/dashboard'],
     Lint: ['scripts/lint.cjs'],
   },
-  integration: { 'Type check of the tests': [TSC, '--noEmit'] },
+  live: { 'Type check of the tests': [TSC, '--noEmit'] },
 };
 
 async function main([name, ...words]) {
@@ -39,8 +39,10 @@ async function main([name, ...words]) {
     process.env.MUSTER_TEST_SEED ||= String(randomInt(2, MAX_SEED));
     process.env.MUSTER_TEST_CASES ||= 'all';
   }
-  const { MUSTER_TEST_SEED: seed, MUSTER_TEST_CASES: cases } = process.env;
-  if (seed) say(`Seed: MUSTER_TEST_SEED=${seed}`);
+  const { MUSTER_TEST_SEED, MUSTER_TEST_CASES } = process.env;
+  const order = process.env.MUSTER_TEST_ORDER || String(randomInt(2, MAX_SEED));
+  const settings = { MUSTER_TEST_ORDER: order, MUSTER_TEST_SEED, MUSTER_TEST_CASES };
+  say(`Seed of the order of files: ${order}${MUSTER_TEST_SEED ? `. Seed of random cases: ${MUSTER_TEST_SEED}` : ''}`);
 
   const { _: paths, testNamePattern } = await require('jest').buildArgv(args);
   const isWhole = paths.length === 0;
@@ -53,13 +55,16 @@ async function main([name, ...words]) {
   const projects = WITH_SERVERS.filter((project) =>
     isWhole ? wholeProjects.has(project) : selectsFiles(args, project),
   );
-  failedSteps.push(...(await installPrograms(projects)));
+  const withSystemServers = isWhole && runs.some(({ variables }) => variables?.MUSTER_TEST_SERVERS === 'system');
+  failedSteps.push(...(await installPrograms(projects, { withSystemServers })));
 
-  const files = isWhole ? runs.flatMap((each) => runTests([...each.selection, ...args], { mayRerun })) : runTests(args);
+  const files = (isWhole ? runs : [{ selection: [] }]).flatMap(({ selection, variables }) =>
+    runTests([`--seed=${order}`, ...selection, ...args], variables),
+  );
   const isCi = process.env.CI || process.env.MUSTER_TEST_CI;
   if (isCi && testNamePattern === undefined) failedSteps.push(...skippedGuards(files));
   keepTimes(files, join(root, '.muster/test-times.txt'));
-  finish({ files, failedSteps, seed, cases, failsIfUnstable: isFull, isFiltered: testNamePattern !== undefined });
+  finish({ files, failedSteps, settings, isFiltered: testNamePattern !== undefined });
 }
 
 /** Returns the runs of Jest, and the arguments for all of them. */
@@ -76,7 +81,7 @@ function planParts(words) {
     fail(`There is no part '${unknown}'. Next: give a path below test/, or one of these parts:\n${listParts()}`);
   const runs = Object.entries(PARTS)
     .filter(([name]) => names.length === 0 || names.includes(name))
-    .map(([, part]) => ({ projects: part.projects, selection: selectPart(part) }));
+    .map(([, part]) => ({ ...part, selection: selectPart(part) }));
   return { runs, args: words.slice(names.length) };
 }
 

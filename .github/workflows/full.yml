@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [fast, features, faults, adapters, interfaces, clusters, chaos, packaging]
+        part: [fast, integration, features, adapters, interfaces, clusters, chaos, packaging]
     container:
       image: python:3.15-bookworm
       options: --init --shm-size 2g

@@ -12,7 +12,7 @@ const ARGUMENTS = ['--no-sandbox', '--disable-gpu', '--disable-background-networ
 
 function openBrowser() {
   const folders = process.env.PATH.split(delimiter);
-  // `npm run test:slow` installs the second.
+  // `npm run test:integration` installs the second.
   const found = ['chromium', 'chromium-headless-shell'].flatMap((name) => folders.map((folder) => join(folder, name)));
   const executablePath = found.find((file) => existsSync(file));
   if (executablePath === undefined) throw new Error('No Chromium is installed: apt-get install chromium');

@@ -1,4 +1,4 @@
-// Programs for the optional test commands, from conda-forge. They are installed once below .muster/, if micromamba is
+// Programs for the tests, from conda-forge. They are installed once below .muster/, if micromamba is
 // on PATH.
 const { accessSync, constants, existsSync, writeFileSync } = require('node:fs');
 const { delimiter, join } = require('node:path');

@@ -1,5 +1,6 @@
 // Installs the programs that tests need before Jest starts, because that can take longer than any test may.
 const { run, say } = require('./prepare.cjs');
+const { selectServers } = require('./servers.cjs');
 
 // Debian packages. The tests that need a missing one fail in CI, and are skipped elsewhere (test/support/skip.ts).
 const SMOKE_PACKAGES = ['python3-pika'];
@@ -15,7 +16,7 @@ const ALL_PACKAGES = [
 ];
 
 /** `projects`: those of the run that need servers. Resolves to the names of the steps that failed. */
-async function installPrograms(projects) {
+async function installPrograms(projects, { withSystemServers }) {
   if (projects.length === 0) return [];
   // From the sources, because the build may have failed.
   require('../../test/support/register.cjs');
@@ -25,8 +26,12 @@ async function installPrograms(projects) {
   if (needsAll) run(process.execPath, ['scripts/install/python-tools.cjs']);
   if (needsAll) run(process.execPath, ['test/support/tracing-hosts/install.cjs']);
   if (needsAll) run(process.execPath, ['test/manual/libraries/install.cjs']);
-  if (projects.includes('extended')) run(process.execPath, ['scripts/install/deploy-tools.cjs']);
-  return (await findServers()) ? [] : ['Servers'];
+  if (projects.includes('full')) run(process.execPath, ['scripts/install/deploy-tools.cjs']);
+  const selected = { ...process.env };
+  selectServers(selected);
+  for (const env of withSystemServers ? [selected, process.env] : [selected])
+    if (!(await findServers(env))) return ['Servers'];
+  return [];
 }
 
 async function installPackages(names) {
@@ -37,15 +42,11 @@ async function installPackages(names) {
   await install(missing, { log: say }).catch((error) => say(error.message));
 }
 
-/**
- * Finds or installs RabbitMQ and Redis, unless the environment names running ones. Resolves to whether that succeeded.
- */
-async function findServers() {
-  const { MUSTER_TEST_AMQP_URL: amqp, MUSTER_TEST_REDIS_URL: redis } = process.env;
-  const services = [...(amqp ? [] : ['rabbitmq']), ...(redis ? [] : ['redis'])];
+/** Finds or installs RabbitMQ and Redis, and prints their versions. Resolves to whether that succeeded. */
+async function findServers(env) {
   const { findServices } = require('../../src/interfaces/local/find-servers.ts');
   try {
-    await findServices({ services, log: say });
+    await findServices({ services: ['rabbitmq', 'redis'], env, log: say });
     return true;
   } catch (error) {
     say(error.message);

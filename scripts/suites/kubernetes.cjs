@@ -14,8 +14,8 @@ const missing = PROGRAMS.filter((program) => onPath(program) === undefined);
 const installed = missing.length === 0 ? [] : [join(condaEnvironment('kubernetes', PACKAGES, missing), 'bin')];
 installed.push(dirname(prepareHelm()));
 if (build() !== 0) fail('The build failed. Nothing was tested.');
-const env = { ...process.env, PATH: [...installed, process.env.PATH].join(delimiter), MUSTER_TEST_NO_SERVICES: '1' };
+const env = { ...process.env, PATH: [...installed, process.env.PATH].join(delimiter) };
 const jest = [join(root, 'node_modules/jest/bin/jest.js'), ...process.argv.slice(2), '--verbose', '--runInBand'];
 // The files are in no tier, since their names do not end in .test.ts.
-const files = ['--selectProjects=extended', '--testMatch=**/test/deploy/*.check.ts'];
+const files = ['--selectProjects=full', '--testMatch=**/test/deploy/*.check.ts'];
 process.exitCode = run(process.execPath, [...jest, ...files], { env });

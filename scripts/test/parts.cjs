@@ -1,54 +1,55 @@
-// The parts of `npm run test:full`. Each takes less than half an hour on two cores, and every test file of a Jest project
-// is in exactly one of them.
+// The parts of `npm run test:full`. Every test file of a Jest project is in exactly one of them, apart from the smoke
+// tests, which `system` repeats.
 const { TIERS } = require('../../test/tiers/index.cjs');
-
-const INTEGRATION = [...TIERS.ci, 'long'];
-const EXTENDED = ['extended'];
 
 /** `folders` are below test/. A part without them has the files that the other parts of its projects leave. */
 const PARTS = {
   fast: {
-    description: 'Types, lint, the quick unit tests and the smoke tests',
+    description: 'What `npm test` runs',
     projects: TIERS.fast,
   },
-  features: {
-    description: 'The other tests of the core and the modules',
-    projects: INTEGRATION,
-    folders: ['core', 'modules'],
+  integration: {
+    description: 'What .ci/run adds to that',
+    projects: TIERS.ci,
   },
-  faults: {
-    description: 'Faults, simulations and upgrades',
-    projects: INTEGRATION,
-    folders: ['faults', 'sim', 'upgrade'],
+  system: {
+    description: "The smoke tests on the system's RabbitMQ and Redis, such as Debian's",
+    projects: ['smoke'],
+    variables: { MUSTER_TEST_SERVERS: 'system' },
+  },
+  features: {
+    description: 'Further scenarios of the core and the modules',
+    projects: TIERS.full,
+    folders: ['app', 'base', 'core', 'modules'],
   },
   adapters: {
-    description: 'Python, the AI SDK, chat, LangGraph, coding agents and a sample of the promise suite',
-    projects: INTEGRATION,
-    folders: ['integrations', 'promises', 'python'],
+    description: 'Python, the AI SDK, chat, LangGraph, coding agents and the samples',
+    projects: TIERS.full,
+    folders: ['integrations', 'promises', 'python', 'samples'],
   },
   interfaces: {
-    description: 'The CLI, API, dashboard, reference agents and the rest of the integration tier',
-    projects: INTEGRATION,
+    description: 'The CLI, the API, the dashboard, logins and all other folders',
+    projects: TIERS.full,
   },
   clusters: {
-    description: "Redis clusters, failover, degraded servers, backups and the application's database",
-    projects: EXTENDED,
-    folders: ['faults', 'modules'],
+    description: 'Redis clusters, failover, backups, upgrades and further faults of servers',
+    projects: TIERS.full,
+    folders: ['faults', 'upgrade'],
   },
   chaos: {
-    description: 'Chaos runs and injected bugs',
-    projects: EXTENDED,
-    folders: ['chaos', 'core', 'sim'],
+    description: 'Chaos runs, a RabbitMQ cluster, and further simulations',
+    projects: TIERS.full,
+    folders: ['chaos', 'sim'],
+  },
+  packaging: {
+    description: 'The package, the site, templates, AMQP clients and deployment files',
+    projects: TIERS.full,
+    folders: ['deploy', 'e2e', 'protocol'],
   },
   containers: {
     description: 'The images, run as Compose and the Helm chart describe them',
-    projects: EXTENDED,
+    projects: TIERS.full,
     folders: ['containers'],
-  },
-  packaging: {
-    description:
-      'The package, the site, templates, long reference scenarios, AMQP clients, deployment files and permissions',
-    projects: EXTENDED,
   },
 };
 

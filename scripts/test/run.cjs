@@ -5,42 +5,14 @@ const { tmpdir } = require('node:os');
 const { join, relative } = require('node:path');
 const { stripVTControlCharacters } = require('node:util');
 const { HEAP_FLAGS } = require('../../test/support/runner/heap.cjs');
-const { root, run, say } = require('../install/prepare.cjs');
+const { root, run } = require('../install/prepare.cjs');
 
 const JEST = join(root, 'node_modules/jest/bin/jest.js');
-/** If more files fail, the cause is not a lack of CPU time. */
-const MAX_RERUN_FILES = 5;
 const MAX_REASON_CHARS = 300;
 /** In place of a file name, for a failure outside the test files. */
 const JEST_ITSELF = 'Jest';
 /** test/support/skip.ts adds it to the title. */
 const SKIP_REASON = /\[skipped: (.+?)\]/s;
-
-/**
- * `args` go to Jest. Failed files for whose name `mayRerun` is true run once more, one at a time, and their second result
- * counts. Tests that failed only in the first run are then listed in the file's `unstable`.
- */
-function runTests(args, { mayRerun = () => false } = {}) {
-  const first = runJest(args);
-  const failures = first.filter((file) => file.failed.length > 0 && file.name !== JEST_ITSELF);
-  const names = failures.map(({ name }) => name).filter(mayRerun);
-  if (names.length === 0 || failures.length > MAX_RERUN_FILES) return first;
-
-  say(`\nRerunning the files that failed, one at a time:\n  ${names.join('\n  ')}`);
-  const results = [];
-  const serially = args.some((arg) => /^(-w|--maxWorkers)/.test(arg)) ? [] : ['--runInBand'];
-  // Jest would otherwise run only a shard of the failed files.
-  const unsharded = args.filter((arg) => !arg.startsWith('--shard='));
-  // A failed test may leave a connection open, which would keep Jest from exiting.
-  const second = runJest([...unsharded, '--forceExit', ...serially, '--runTestsByPath', ...names]);
-  for (const file of second) {
-    const before = failures.find(({ name }) => name === file.name)?.failed ?? [];
-    const failed = [...file.failed, ...before.filter(({ title }) => file.skipped.includes(title))];
-    const unstable = before.filter(({ title }) => !failed.some((test) => test.title === title));
-    results.push({ ...file, failed, unstable });
-  }
-  return [...first.filter(({ name }) => !second.some((file) => file.name === name)), ...results];
-}
 
 /** Whether these arguments of Jest select a file of the project. */
 function selectsFiles(args, project) {
@@ -50,12 +22,13 @@ function selectsFiles(args, project) {
   return String(stdout).includes('.test.ts');
 }
 
-function runJest(args) {
+/** `args` go to Jest. `variables` are added to the environment. */
+function runTests(args, variables = {}) {
   const directory = mkdtempSync(join(tmpdir(), 'muster-report-'));
   const [report, startLog, cpuLog] = ['jest.json', 'starts.log', 'cpu.log'].map((name) => join(directory, name));
   try {
     for (const log of [startLog, cpuLog]) writeFileSync(log, '');
-    const env = { ...process.env, MUSTER_TEST_START_LOG: startLog, MUSTER_TEST_CPU_LOG: cpuLog };
+    const env = { ...process.env, ...variables, MUSTER_TEST_START_LOG: startLog, MUSTER_TEST_CPU_LOG: cpuLog };
     const code = run(process.execPath, [...HEAP_FLAGS, JEST, '--json', `--outputFile=${report}`, ...args], { env });
     // There is no report if Jest ended early. Its exit code may still be 0, as when a global hook never settles.
     const { testResults = [] } = existsSync(report) ? JSON.parse(readFileSync(report, 'utf8')) : {};
@@ -75,7 +48,7 @@ function runJest(args) {
     const failed = [
       failure(`exit code ${code}`, 'no test ran, or Jest failed outside the tests; see its output above'),
     ];
-    return [...files, { name: JEST_ITSELF, seconds: 0, cpuSeconds: 0, passed: 0, skipped: [], failed, unstable: [] }];
+    return [...files, { name: JEST_ITSELF, seconds: 0, cpuSeconds: 0, passed: 0, skipped: [], failed }];
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
@@ -110,7 +83,7 @@ function fileResult({ name: path, status, message, assertionResults, startTime, 
   const skipped = assertionResults
     .filter((test) => !['passed', 'failed'].includes(test.status))
     .map((test) => test.fullName);
-  return { name: relative(root, path), seconds: (endTime - startTime) / 1000, passed, skipped, failed, unstable: [] };
+  return { name: relative(root, path), seconds: (endTime - startTime) / 1000, passed, skipped, failed };
 }
 
 module.exports = { SKIP_REASON, runTests, selectsFiles };

@@ -1,4 +1,4 @@
-// The test tiers (docs/internals/testing.md): which files they have, when they rerun a file, and how .ci/run adds
+// The test tiers (docs/internals/testing.md): which files they have, in which order, and how .ci/run adds
 // them up.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -20,7 +20,6 @@ const file = (name: string, cpuSeconds: number) => ({
   passed: 1,
   skipped: [],
   failed: [],
-  unstable: [],
 });
 
 /** A folder with these files, and with copies of these files of the checkout. */
@@ -45,8 +44,17 @@ it('every test file is in exactly one part of test:full', () => {
       .filter((file) => /\.(test|spec)\.[cm]?[jt]sx?$/.test(file))
       .map((file) => join(root, folder, file)),
   );
-  const inParts = Object.values(PARTS).flatMap((part) => selectedFiles(selectPart(part)));
+  const inParts = Object.entries(PARTS).flatMap(([name, part]) =>
+    name === 'system' ? [] : selectedFiles(selectPart(part)),
+  );
   expect(inParts.sort()).toEqual(all.sort());
+});
+
+it('the seed decides the order of the files', () => {
+  const order = (seed: number) => selectedFiles(['--selectProjects=unit', `--seed=${seed}`]);
+  const [first, again, other] = [order(1), order(1), order(2)];
+  expect(again).toEqual(first);
+  expect(other).not.toEqual(first);
 });
 
 describe('test:full', () => {
@@ -61,14 +69,6 @@ describe('test:full', () => {
   it('refuses an unknown part', () => {
     expect(full('caos')).toMatchObject({ status: 1, stderr: expect.stringMatching(/no part 'caos'.* chaos /s) });
   });
-
-  it('counts a test that passed only when rerun as failed', () => {
-    const files = [{ ...file('a', 1), unstable: [{ title: 'b', reason: 'c' }] }];
-    expect(report({ files, failsIfUnstable: true })).toEqual({
-      text: '\nUNSTABLE (passed only when rerun) a: b - c\n0 passed, 1 failed\n',
-      failed: 1,
-    });
-  });
 });
 
 describe('a file that fails', () => {
@@ -79,7 +79,7 @@ describe('a file that fails', () => {
     expect(hasRun).toBe(true);
   });`;
 
-  function lastLines({ rerun = [] as string[] }, config = {}, more = {}): string[] {
+  function lastLines(config = {}, more = {}): string[] {
     const files = {
       'package.json': JSON.stringify({ jest: { transform: {}, ...config } }),
       'a.test.js': `${FAILS_ONCE} it('always fails', () => expect(1).toBe(2));`,
@@ -91,41 +91,24 @@ describe('a file that fails', () => {
       'scripts/install/prepare.cjs',
     ]);
     symlinkSync(join(root, 'node_modules'), join(cwd, 'node_modules'));
-    const mayRerun = `(name) => ${JSON.stringify(rerun)}.includes(name)`;
-    const call = `require('./scripts/test/run.cjs').runTests([], { mayRerun: ${mayRerun} })`;
+    const call = "require('./scripts/test/run.cjs').runTests([])";
     const { stdout } = spawnSync(process.execPath, ['-p', `JSON.stringify(${call})`], { cwd, encoding: 'utf8' });
     const { text } = report({ files: JSON.parse(stdout.trim().split('\n').at(-1)!) });
     return text.trim().replace(/ - .*/g, '').split('\n');
   }
 
-  it('is not rerun where that is allowed only for others', () => {
-    expect(lastLines({ rerun: ['b.test.js'] })).toEqual([
+  it('is not rerun', () => {
+    expect(lastLines()).toEqual([
       'FAILED a.test.js: fails once',
       'FAILED a.test.js: always fails',
       '0 passed, 2 failed',
     ]);
   });
 
-  it('is rerun once where that is allowed, and the last lines name the test that passed only then', () => {
-    expect(lastLines({ rerun: ['a.test.js'] })).toEqual([
-      'FAILED a.test.js: always fails',
-      'UNSTABLE (passed only when rerun) a.test.js: fails once',
-      '1 passed, 1 failed',
-    ]);
-  });
-
-  it('still fails if the rerun skips its test', () => {
-    const test = `it('passes', () => {}); if (require('node:fs').existsSync('has-run')) it = it.skip; ${FAILS_ONCE}`;
-    expect(lastLines({ rerun: ['a.test.js'] }, {}, { 'a.test.js': test }).slice(1)).toEqual([
-      'FAILED a.test.js: fails once',
-      '1 passed, 1 failed',
-    ]);
-  });
-
   it('by crashing its worker is reported, although Jest runs it again', () => {
     const config = { workerIdleMemoryLimit: '1GB', setupFilesAfterEnv: [join(root, 'test/support/log-start.cjs')] };
     const test = `if (!require('node:fs').existsSync('has-run')) afterAll(() => process.exit(1)); ${FAILS_ONCE}`;
-    expect(lastLines({}, config, { 'a.test.js': test })).toEqual([
+    expect(lastLines(config, { 'a.test.js': test })).toEqual([
       'FAILED a.test.js: (the file itself)',
       '1 passed, 1 failed',
     ]);
@@ -134,12 +117,12 @@ describe('a file that fails', () => {
   it('is not confused with one that runs in two projects', () => {
     const project = { transform: {}, setupFilesAfterEnv: [join(root, 'test/support/log-start.cjs')] };
     const projects = ['one', 'two'].map((displayName) => ({ ...project, displayName }));
-    expect(lastLines({}, { projects }, { 'a.test.js': "it('passes', () => {});" }).at(-1)).toBe('2 passed, 0 failed');
+    expect(lastLines({ projects }, { 'a.test.js': "it('passes', () => {});" }).at(-1)).toBe('2 passed, 0 failed');
   });
 
   it('fails the run even if Jest exits with 0 before it has reported', () => {
     const files = { 'hang.js': 'module.exports = () => new Promise(() => {});' };
-    expect(lastLines({ rerun: ['a.test.js'] }, { globalTeardown: './hang.js' }, files)).toEqual([
+    expect(lastLines({ globalTeardown: './hang.js' }, files)).toEqual([
       'FAILED Jest: exit code 0',
       '0 passed, 1 failed',
     ]);
@@ -256,8 +239,8 @@ describe('the files of one worker', () => {
 
 it('prints the costliest files and the seed, and keeps the latest time of every file', () => {
   const files = [file('a', 1), file('b', 20)];
-  expect(report({ files, seed: '7' }).text).toMatch(
-    /20\.0 s CPU.* b\n +1\.0 s CPU.* a\n\n.*MUSTER_TEST_SEED=7 MUSTER_TEST_CASES=few\n2 passed, 0 failed\n$/,
+  expect(report({ files, settings: { MUSTER_TEST_ORDER: '7', MUSTER_TEST_SEED: undefined } }).text).toMatch(
+    /20\.0 s CPU.* b\n +1\.0 s CPU.* a\n\n.*MUSTER_TEST_ORDER=7\n2 passed, 0 failed\n$/,
   );
   const path = join(temporary, 'times.txt');
   keepTimes(files, path);
@@ -272,14 +255,15 @@ it('prints the time per folder', () => {
   );
 });
 
-it('.ci/run repeats the failed and unstable tests before the total', () => {
+it('.ci/run repeats the failures and the seed of both tiers before the total', () => {
   const scripts = {
-    test: 'echo FAILED a: b; echo 3 passed, 1 failed; exit 1',
-    'test:integration': 'echo UNSTABLE c: d; echo 4 passed, 0 failed',
+    test: 'echo FAILED a: $MUSTER_TEST_ORDER; echo 3 passed, 1 failed; exit 1',
+    'test:integration': 'echo FAILED b: $MUSTER_TEST_ORDER; echo 4 passed, 1 failed; exit 1',
   };
   const folder = aProject({ 'package.json': JSON.stringify({ scripts }) }, ['.ci/run']);
-  const { stdout } = spawnSync(join(folder, '.ci/run'), { encoding: 'utf8' });
-  expect(stdout.trimEnd().split('\n').slice(-3)).toEqual(['FAILED a: b', 'UNSTABLE c: d', '7 passed, 1 failed']);
+  const env = { ...process.env, MUSTER_TEST_ORDER: '' };
+  const { stdout } = spawnSync(join(folder, '.ci/run'), { env, encoding: 'utf8' });
+  expect(stdout).toMatch(/\nFAILED a: (\d+)\nFAILED b: \1\n.* MUSTER_TEST_ORDER=\1\n7 passed, 2 failed\n$/);
 });
 
 it.each([

@@ -1,7 +1,9 @@
 // `npm run test:promises`: runs the whole suite with a fresh seed, and prints its tables. See docs/internals/promises.md.
+
 import { randomInt } from 'node:crypto';
 import { Command, InvalidArgumentError } from 'commander';
 import { seedOr } from '../support/seeds.js';
+import { takeEmptyServers } from '../support/shared-servers.js';
 import { DISTURBANCE_NAMES } from './disturbances.js';
 import { stopLaunchers } from './installation/processes.js';
 import { drawPlans, needsServers, oneOf, PAIRS, type Plan, parsePlan, planText } from './plan.js';
@@ -69,7 +71,10 @@ async function runAll(plans: readonly Plan[]): Promise<Result[]> {
 
 async function main(): Promise<number> {
   const plans = selectPlans();
-  if (plans.some(needsServers)) await require('../support/global-setup.cjs')();
+  if (plans.some(needsServers)) {
+    await require('../support/global-setup.cjs')();
+    await takeEmptyServers();
+  }
   const results = await runAll(plans);
   await stopLaunchers();
   await require('../support/global-teardown.cjs')();

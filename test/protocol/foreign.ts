@@ -20,7 +20,7 @@ import { strangerAt } from '../support/amqp.js';
 import { deleteKeys } from '../support/delete-keys.js';
 import { eventually } from '../support/eventually.js';
 import { Logins } from '../support/logins.js';
-import { deleteQueuesLater, namesWithQueues, newPrefix, openSharedRedis, queuesOf } from '../support/prefixes.js';
+import { namesWithQueues, newPrefix, openSharedRedis, queuesOf } from '../support/prefixes.js';
 import { sharedAmqpUrl, sharedRedisUrl } from '../support/shared-servers.js';
 import { missingProgram } from '../support/skip.js';
 
@@ -196,7 +196,6 @@ export class Foreign {
     const redis = await openSharedRedis();
     const queues = queuesOf(prefix, [...this.#names, ...(await namesWithQueues(redis, prefix))]);
     await deleteKeys(redis, `${prefix}:`);
-    await deleteQueuesLater(queues);
     redis.disconnect();
   }
 

@@ -6,9 +6,12 @@ const { join } = require('node:path');
 
 const CACHE = join(__dirname, '../../node_modules/.cache/muster-sources');
 
+/** The build's target is es2025, which swc does not know. Like that one, this rewrites no syntax of the sources. */
+const TARGET = 'esnext';
+
 const optionsFor = (filename, sourceMaps) => ({
   filename,
-  jsc: { parser: { syntax: 'typescript' }, target: 'es2023' },
+  jsc: { parser: { syntax: 'typescript' }, target: TARGET },
   module: { type: 'commonjs' },
   swcrc: false,
   sourceMaps,
@@ -37,4 +40,4 @@ function compiled(filename) {
 
 const sourceMapOf = (filename) => JSON.parse(transform(readFileSync(filename, 'utf8'), optionsFor(filename, true)).map);
 
-module.exports = { compiled, sourceMapOf };
+module.exports = { TARGET, compiled, sourceMapOf };

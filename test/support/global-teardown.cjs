@@ -1,7 +1,4 @@
-// Stops what global-setup.cjs started. If Jest is killed first, the services' guard does that instead.
+// Stops what global-setup.cjs started. If Jest is killed first, the servers' guards do that instead.
 module.exports = async function globalTeardown() {
-  await Promise.all([globalThis.musterTestCleaner?.stop(), globalThis.musterTestBrokerWatch?.stop()]);
-  await Promise.all([globalThis.musterTestServices?.stop(), globalThis.musterTestPostgres?.stop()]);
-  await globalThis.musterTestCluster?.stop();
-  globalThis.musterRemoveTemporary?.();
+  await globalThis.musterTestServers?.disposeAsync();
 };

@@ -2,16 +2,14 @@
 // that needs it starts; each World has a schema of its own in it. Tests that kill or pause their server start one with
 // startPostgres().
 import { chmodSync, copyFileSync, mkdirSync, mkdtempSync } from 'node:fs';
-import { connect, createServer as createDoor } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { findBinary } from '../../src/interfaces/local/find-servers.js';
 import { startGuard } from '../../src/interfaces/local/guard.js';
-import { freePorts, LOOPBACK } from '../../src/interfaces/local/ports.js';
+import { freePorts } from '../../src/interfaces/local/ports.js';
 import { createPostgres } from '../../src/interfaces/local/postgres.js';
 import { isPortTaken, type PrivateServer } from '../../src/interfaces/local/server.js';
-import { sharedAddress } from './shared-servers.js';
+import { sharedPostgresUrl } from './shared-servers.js';
 import { describeUnless, missingProgram } from './skip.js';
 
 const log = (): void => undefined;
@@ -70,40 +68,8 @@ export async function startPostgres(tls?: { readonly cert: string; readonly key:
 }
 
 /** The address of this test run's shared server, for MUSTER_POSTGRES_URL. */
-export async function postgresUrl(): Promise<string> {
-  if (process.env.MUSTER_TEST_POSTGRES_URL) return process.env.MUSTER_TEST_POSTGRES_URL;
-  const door = sharedAddress('MUSTER_TEST_POSTGRES_DOOR');
-  const answer = await text(connect({ port: Number(door), host: LOOPBACK }));
-  if (!answer.startsWith('postgres:')) throw new Error(`PostgreSQL did not start: ${answer}`);
-  return answer;
-}
+export const postgresUrl = async (): Promise<string> => process.env.MUSTER_TEST_POSTGRES_URL || sharedPostgresUrl();
 
 /** For a test that runs with PostgreSQL wherever it is installed. */
 export const postgresSettings = async (): Promise<{ MUSTER_POSTGRES_URL?: string }> =>
   findPostgres() === undefined ? {} : { MUSTER_POSTGRES_URL: await postgresUrl() };
-
-/**
- * Called in Jest's main process. It starts a server when a test first requests its address at this port, since most
- * runs need none.
- */
-export async function offerPostgres(): Promise<{ readonly port: number; stop(): Promise<void> }> {
-  let server: Promise<PrivatePostgres> | undefined;
-  const door = createDoor((socket) => {
-    socket.on('error', () => undefined);
-    server ??= startPostgres();
-    server.then(
-      ({ url }) => socket.end(url),
-      (error: Error) => socket.end(error.message),
-    );
-  });
-  const [port] = await freePorts([undefined]);
-  await new Promise<void>((resolve) => door.listen(port, LOOPBACK, resolve));
-  door.unref();
-  return {
-    port: port!,
-    async stop() {
-      door.close();
-      await (await server?.catch(() => undefined))?.stop();
-    },
-  };
-}

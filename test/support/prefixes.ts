@@ -11,8 +11,6 @@ import { sharedRedisUrl } from './shared-servers.js';
 
 /** The last slot of the first node of a cluster in tests. */
 export const LAST_SLOT = 16_381;
-/** A sorted set in the shared Redis: JSON lists of queues, by the time in ms at which their test ended. */
-export const ABANDONED_QUEUES = 'abandoned-queues';
 
 /** In a cluster of the tests, the prefix's keys are on the first node (redis-cluster.ts). */
 export function newPrefix(): string {
@@ -37,16 +35,6 @@ export function queuesOf(prefix: string, names: readonly string[]): string[] {
     ...delayQueues(prefix).toReversed(),
     ...baseTopology(prefix).queues.map(({ name }) => name),
   ];
-}
-
-/** Passes queues of the shared RabbitMQ to queue-cleaner.ts, which deletes them when that is safe. */
-export async function deleteQueuesLater(queues: readonly string[]): Promise<void> {
-  const redis = await openSharedRedis();
-  try {
-    await redis.zadd(ABANDONED_QUEUES, Date.now(), JSON.stringify(queues));
-  } finally {
-    redis.disconnect();
-  }
 }
 
 export const openSharedRedis = (): Promise<Redis> =>

@@ -1,11 +1,19 @@
-// Jest starts the slowest files first. A fresh clone has no timings, so Jest takes the largest instead, and a short file
-// that runs for minutes would end long after the others.
+// Runs the files in a random order, so that none can come to depend on another. `--seed=N` repeats an order.
+const { hash } = require('node:crypto');
+const { relative } = require('node:path');
 const { default: Sequencer } = require('@jest/test-sequencer');
 
-const LONG = /\/test\/(promises\/sample|upgrade\/scenarios|python\/(frameworks|package)|e2e\/up)\.test\.ts$/;
+module.exports = class Shuffled extends Sequencer {
+  #seed;
 
-module.exports = class LongFilesFirst extends Sequencer {
-  async sort(tests) {
-    return (await super.sort(tests)).toSorted((a, b) => LONG.test(b.path) - LONG.test(a.path));
+  constructor(options) {
+    super(options);
+    this.#seed = options.globalConfig.seed;
+  }
+
+  /** By a hash, so that some files keep their relative order when they run without the others. */
+  sort(tests) {
+    const rank = ({ path, context }) => hash('sha1', `${this.#seed} ${relative(context.config.rootDir, path)}`);
+    return tests.toSorted((a, b) => rank(a).localeCompare(rank(b)));
   }
 };

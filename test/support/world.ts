@@ -27,7 +27,7 @@ import type { CrashPoint } from './crash-point.js';
 import { deleteKeys } from './delete-keys.js';
 import { eventually, WITHIN_MS } from './eventually.js';
 import type { Member, TaskStep } from './fleet-process.js';
-import { deleteQueuesLater, namesWithQueues, newPrefix, queuesOf } from './prefixes.js';
+import { namesWithQueues, newPrefix, queuesOf } from './prefixes.js';
 import { sharedAmqpUrl, sharedRedisUrl } from './shared-servers.js';
 
 type Manager = Awaited<ReturnType<typeof serve>>;
@@ -332,7 +332,6 @@ export class World {
     await this.client.close();
     await this.#amqp?.close();
     await deleteKeys(redis, `${this.keyPrefix}:`);
-    if (isBrokerShared) await deleteQueuesLater(queues);
     redis.disconnect();
   }
 

@@ -1,5 +1,5 @@
-// The tests that guard each guarantee and promise of docs/operations/guarantees.md, in the notation of files.cjs. CI runs
-// all of them, and never reruns one. guarded.test.ts checks that, and `npm run test:planted` that they find a bug.
+// The tests that guard each guarantee and promise of docs/operations/guarantees.md, as files or folders below test/, in which
+// * stands for any text. CI runs all of them. guarded.test.ts checks that, and `npm run test:planted` that they find a bug.
 const TASK_STORE = ['core/tasks/redis-store.live.test.ts', 'core/tasks/both-servers.live.test.ts'];
 const PROMISE_SAMPLE = 'promises/sample.test.ts';
 

@@ -1,4 +1,4 @@
-// Every guarantee, promise and Redis store has a test that CI runs, and never reruns.
+// Every guarantee, promise and Redis store has a test that CI runs.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -7,9 +7,8 @@ const BUGS: Record<
   { file: string; correct: string; test: string }
 > = require('../../scripts/planted-bugs/bugs.cjs');
 const { skippedGuards } = require('../../scripts/test/skips.cjs');
-const { FILES }: { FILES: Record<string, string[]> } = require('./files.cjs');
 const { GUARANTEES }: { GUARANTEES: Record<string, string[]> } = require('./guarantees.cjs');
-const { TIERS, matches, mayRerun, projectOf } = require('./index.cjs');
+const { TIERS, matches, projectOf } = require('./index.cjs');
 const { storeContracts } = require('./stores.cjs');
 
 const root = join(__dirname, '../..');
@@ -28,12 +27,8 @@ const PROMISES = manual.match(/(?<=^\| \*\*)\w+/gm)!;
 function gapsOf(entry: string): string[] {
   const files = filesOf(entry);
   if (files.length === 0) return [`${entry} does not exist`];
-  return [
-    ...files
-      .filter((file) => ![...TIERS.fast, ...TIERS.ci].includes(projectOf(file)))
-      .map((file) => `${file} is not in CI`),
-    ...files.filter((file) => mayRerun(`test/${file}`)).map((file) => `${file} may be rerun`),
-  ];
+  const isInCi = (file: string): boolean => [...TIERS.fast, ...TIERS.ci].includes(projectOf(file));
+  return files.filter((file) => !isInCi(file)).map((file) => `${file} is not in CI`);
 }
 
 it.each([...new Set([...NUMBERED, ...PROMISES, ...Object.keys(GUARANTEES)])])('CI guards %s', (name) => {
@@ -46,11 +41,10 @@ it.each(Object.entries<string>(storeContracts()))('CI tests the contract of %s',
   expect(gapsOf(test)).toEqual([]);
 });
 
-it('finds a test that is missing, outside CI, or rerun', () => {
+it('finds a test that is missing or outside CI', () => {
   expect(['absent.test.ts', 'chaos/chaos.test.ts'].flatMap(gapsOf)).toEqual([
     'absent.test.ts does not exist',
     'chaos/chaos.test.ts is not in CI',
-    'chaos/chaos.test.ts may be rerun',
   ]);
 });
 
@@ -67,11 +61,6 @@ it.each([...new Set([...NUMBERED, ...PROMISES, ...Object.keys(GUARANTEES), ...Ob
     expect(GUARANTEES[name.split('-')[0]!]!.flatMap(filesOf)).toContain(test);
   },
 );
-
-it.each(['slow-unit', 'integration', 'long', 'extended'])('every entry of the project %s selects a file', (project) => {
-  const isUsed = (entry: string): boolean => filesOf(entry).some((file) => projectOf(file) === project);
-  expect(FILES[project]!.filter((entry) => !isUsed(entry))).toEqual([]);
-});
 
 it('tests are skipped only with a reason', () => {
   // scripts/test/skips.cjs has the reason for upgrade/.

@@ -1,34 +1,22 @@
-// The test tiers (docs/internals/testing.md). A tier consists of Jest projects, whose files are listed in files.cjs.
-const { FILES, WITH_AI_7 } = require('./files.cjs');
+// The test tiers (docs/internals/testing.md). The suffix of a file selects its Jest project, and so its tier.
 const { GUARANTEES } = require('./guarantees.cjs');
 const { storeContracts } = require('./stores.cjs');
 
 /** `npm test` runs the first tier, `.ci/run` the first two, and `npm run test:full` all three. */
 const TIERS = {
   fast: ['unit', 'smoke'],
-  ci: ['slow-unit', 'ai-7', 'integration'],
-  full: ['long', 'extended'],
+  ci: ['slow', 'ai-7', 'live'],
+  full: ['full'],
 };
-const WITH_SERVERS = ['smoke', 'integration', 'long', 'extended'];
+/** A file named *.SUFFIX.test.ts belongs to the project SUFFIX. All others are unit tests. */
+const SUFFIXES = ['smoke', 'slow', 'live', 'full'];
+const WITH_SERVERS = ['smoke', 'live', 'full'];
 
-/** The source of a regular expression for the start of a path below test/. */
-const patternOf = (entries) => `(?:${entries.join('|').replaceAll('.', '\\.').replaceAll('*', '.*')})`;
+const projectOf = (file) => SUFFIXES.find((suffix) => file.endsWith(`.${suffix}.test.ts`)) ?? 'unit';
 
-const matches = (entries, file) => new RegExp(`^${patternOf(entries)}`).test(file);
-
-/** `file` is below test/. */
-const projectOf = (file) => Object.keys(FILES).find((project) => matches(FILES[project], file));
-
-/** The patterns of the files that a project does not have. */
-function ignoredBy(project) {
-  if (project === 'ai-7') {
-    const repeated = process.env.MUSTER_TEST_CASES === 'all' ? WITH_AI_7.all : WITH_AI_7.few;
-    const excluded = [...WITH_AI_7.never, ...WITH_SERVERS.flatMap((other) => FILES[other])];
-    return [`(?!${patternOf(repeated)})`, patternOf(excluded)];
-  }
-  const earlier = Object.values(FILES).slice(0, Object.keys(FILES).indexOf(project));
-  return [`(?!${patternOf(FILES[project])})`, ...earlier.map(patternOf)];
-}
+/** Whether a file below test/ is among `entries`: files or folders, in which * stands for any text. */
+const matches = (entries, file) =>
+  new RegExp(`^(?:${entries.join('|').replaceAll('.', '\\.').replaceAll('*', '.*')})`).test(file);
 
 /** Whether a file below test/ guards a guarantee or the contract of a store. */
 const isGuard = (file) => matches([...Object.values(GUARANTEES).flat(), ...Object.values(storeContracts())], file);
@@ -39,13 +27,4 @@ function maySkip(path) {
   return !isGuard(file) || file.startsWith('upgrade/');
 }
 
-/**
- * Whether a failed file may run again, by its path in the checkout. A rerun has less load, and so hides races. That is
- * not acceptable for a guarantee, the contract of a store, a unit test or a smoke test.
- */
-function mayRerun(path) {
-  const file = path.replace(/^test\//, '');
-  return ['integration', ...TIERS.full].includes(projectOf(file)) && !isGuard(file);
-}
-
-module.exports = { TIERS, WITH_SERVERS, ignoredBy, matches, mayRerun, maySkip, projectOf };
+module.exports = { SUFFIXES, TIERS, WITH_SERVERS, matches, maySkip, projectOf };

@@ -1,4 +1,4 @@
-// The test of each Redis store's contract. CI runs all of them, and never reruns one.
+// The test of each Redis store's contract. CI runs all of them.
 const { readdirSync, readFileSync } = require('node:fs');
 const { dirname, join } = require('node:path');
 

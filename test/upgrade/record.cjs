@@ -49,7 +49,8 @@ async function main() {
     const existing = named.map(fileOf).find(existsSync);
     if (existing !== undefined) throw new Error(`${existing} exists, and a recording is never replaced.`);
     const missing = fixturesOf(release).filter((fixture) => !existsSync(fileOf(fixture)));
-    await startServers({});
+    await startServers();
+    await require('../support/with-servers.cjs')();
     copyRecorders(release.directory);
     for (const fixture of named.length > 0 ? named : missing) {
       const recording = await RECORDERS[fixture](release);
