@@ -2,9 +2,6 @@
 const { TARGET } = require('./test/support/compile.cjs');
 const { SUFFIXES } = require('./test/tiers/index.cjs');
 
-/** Jest does not escape <rootDir> in a regular expression. */
-const ROOT_PATTERN = __dirname.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
-
 const swc = [
   '@swc/jest',
   {
@@ -56,8 +53,8 @@ const common = {
     '^@octokit/webhooks-methods$': '<rootDir>/node_modules/@octokit/webhooks-methods/dist-node/index.js',
     '^(\\.{1,2}/.*)\\.js$': '$1',
   },
-  // What `npm start`, `npm run docs` and a running build leave there has packages of its own.
-  modulePathIgnorePatterns: [`${ROOT_PATTERN}/.muster/`, `${ROOT_PATTERN}/site/`, `${ROOT_PATTERN}/.dist-`],
+  // Jest reads every file below these folders before its first run.
+  roots: ['<rootDir>/src', '<rootDir>/samples', '<rootDir>/test'],
 };
 
 /** Jest runs the global hooks only if a file of the project is selected. */

@@ -1,10 +1,12 @@
 // The test commands (docs/internals/testing.md). They work in a fresh clone on a bare machine, continue after a failure
 // so that one run shows everything, and end with the line `N passed, N failed`. The first argument names the command.
 // `full` then takes names of parts, or `--list`. The other arguments go to Jest; a path selects files of any tier.
+const { spawn } = require('node:child_process');
 const { randomInt } = require('node:crypto');
+const { once } = require('node:events');
 const { join } = require('node:path');
 const { TIERS, WITH_SERVERS } = require('../test/tiers/index.cjs');
-const { build, fail, installDependencies, requireNode, root, run, say } = require('./install/prepare.cjs');
+const { build, fail, installDependencies, requireNode, root, say } = require('./install/prepare.cjs');
 const { runTests, selectsFiles } = require('./test/run.cjs');
 const { PARTS, listParts, selectPart, selectProjects } = require('./test/parts.cjs');
 const { installPrograms } = require('./install/test-programs.cjs');
@@ -17,15 +19,13 @@ const COMMANDS = { fast: TIERS.fast, integration: TIERS.ci };
 const MAX_SEED = 1_000_000;
 
 const TSC = 'node_modules/typescript/bin/tsc';
-/** By the project that they precede. */
+/** They precede the unit tests. */
 const CHECKS = {
-  unit: {
-    'Type check of the source': [TSC, '--noEmit', '-p', 'tsconfig.build.json'],
-    'Type check of the dashboard': [TSC, '--noEmit', '-p', 'src/interfaces/dashboard'],
-    Lint: ['scripts/lint.cjs'],
-  },
-  live: { 'Type check of the tests': [TSC, '--noEmit'] },
+  'Type check of the source': [TSC, '--noEmit', '-p', 'tsconfig.build.json'],
+  'Type check of the dashboard': [TSC, '--noEmit', '-p', 'src/interfaces/dashboard'],
+  Lint: ['scripts/lint.cjs'],
 };
+const FULL_CHECKS = { ...CHECKS, 'Type check of the tests': [TSC, '--noEmit'] };
 
 async function main([name, ...words]) {
   const isFull = name === 'full';
@@ -47,11 +47,9 @@ async function main([name, ...words]) {
   const { _: paths, testNamePattern } = await require('jest').buildArgv(args);
   const isWhole = paths.length === 0;
   if (!isWhole && args.length < words.length) fail('Parts and paths cannot be combined. Next: name only one kind.');
-  const failedSteps = [];
   const wholeProjects = new Set(isWhole ? runs.flatMap((each) => each.projects) : []);
-  for (const [title, command] of [...wholeProjects].flatMap((project) => Object.entries(CHECKS[project] ?? {})))
-    if (!check(title, command)) failedSteps.push(title);
-  if (build({ always: wholeProjects.has('unit') }) !== 0) failedSteps.push('Build');
+  const checks = isFull ? FULL_CHECKS : CHECKS;
+  const failedSteps = await checkAndBuild(wholeProjects.has('unit') ? checks : undefined);
   const projects = WITH_SERVERS.filter((project) =>
     isWhole ? wholeProjects.has(project) : selectsFiles(args, project),
   );
@@ -85,11 +83,18 @@ function planParts(words) {
   return { runs, args: words.slice(names.length) };
 }
 
-/** Runs a Node program, and returns whether it succeeded. */
-function check(title, command) {
-  const isOk = run(process.execPath, command) === 0;
-  say(`${title}: ${isOk ? 'ok' : 'FAILED'}`);
-  return isOk;
+/** Runs the checks beside the build. Resolves to the titles of the steps that failed. */
+async function checkAndBuild(checks) {
+  const pending = Object.entries(checks ?? {}).map(([title, command]) => check(title, command));
+  const isBuilt = build({ always: checks !== undefined }) === 0;
+  return [...(await Promise.all(pending)).flat(), ...(isBuilt ? [] : ['Build'])];
+}
+
+/** Runs a Node program. Resolves to its title if it has failed. */
+async function check(title, command) {
+  const [code] = await once(spawn(process.execPath, command, { cwd: root, stdio: 'inherit' }), 'exit');
+  say(`${title}: ${code === 0 ? 'ok' : 'FAILED'}`);
+  return code === 0 ? [] : [title];
 }
 
 function finish(results) {
