@@ -1,4 +1,4 @@
-// Runs the tests of decisions on Redis, with and without PostgreSQL.
+// Runs the tests of decisions with PostgreSQL. decisions.test.ts runs them without it.
 import { describeWithPostgres, postgresUrl } from '../../support/postgres.js';
 import { type Settings, world } from '../../support/world.js';
 import { type DecisionWorld, testDecisions } from './decisions.suite.js';
@@ -11,7 +11,6 @@ async function open(settings: Settings): Promise<DecisionWorld> {
   return { client: w.client, join: (offers) => w.join('ann', offers), close: () => w.close() };
 }
 
-describe('on Redis', () => testDecisions(() => open({})));
 describeWithPostgres('with PostgreSQL', () =>
   testDecisions(async () => open({ MUSTER_POSTGRES_URL: await postgresUrl() })),
 );

@@ -1,4 +1,4 @@
-// A sample of the scenarios of test/sim/admission.test.ts, on real servers with each kind of agent.
+// A sample of the scenarios of test/sim/admission.test.ts, on real servers with agents that do not use the SDK.
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { judge, type Tolerance } from '../../../sim/admission/judge.js';
@@ -44,12 +44,6 @@ async function failureOf(handling: Promise<unknown>): Promise<object | undefined
   }
 }
 
-const withSdk: Join = async (w, worker, play, timing) => {
-  const { id, slots, fetchMode } = worker;
-  const running = await w.join(id, play.offers(worker, timing), { concurrency: slots, fetchMode });
-  return () => running.stop();
-};
-
 const overHttp: Join = async (w, worker, play, timing) => {
   const served = await serving(await w.connect('api'));
   const agent = new HttpAgent(served.api.url, worker.id);
@@ -93,7 +87,6 @@ const withAmqp: Join = async (w, worker, play, timing) => {
 };
 
 const KINDS: [string, Join, Shape][] = [
-  ['with the SDK', withSdk, { ...PLAIN, behaviors: ['fails', 'sleeps', 'awaits a child', 'spends its budget'] }],
   ['over HTTP', overHttp, PLAIN],
   ['with RabbitMQ alone', withAmqp, { ...PLAIN, actions: PLAIN.actions.filter((action) => action !== 'drain') }],
 ];

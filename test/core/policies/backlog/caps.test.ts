@@ -7,7 +7,7 @@ import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
 import { FleetReader } from '../../../../src/modules/views/overview/read.js';
 import { overviewOf } from '../../../../src/modules/views/overview/rules.js';
 import { capsSuite, type Stage } from './caps.suite.js';
-import { publish, waitlisted, waitlistsSuite } from './waitlists.suite.js';
+import { publish, waitlisted, waitlistRulesSuite, waitlistsSuite } from './waitlists.suite.js';
 
 async function open(): Promise<Stage> {
   const world = await ManualWorld.open();
@@ -23,6 +23,7 @@ async function open(): Promise<Stage> {
 
 capsSuite(open);
 waitlistsSuite(open);
+waitlistRulesSuite(open);
 
 describe('a waitlist', () => {
   let world: ManualWorld;

@@ -89,46 +89,47 @@ const STORIES: Record<string, (stage: Stage, cap: string, to: string) => Promise
   },
 };
 
-export function waitlistsSuite(open: () => Promise<Stage>): void {
-  const tell = async (story: (stage: Stage) => Promise<void>): Promise<void> => {
-    const stage = await open();
-    try {
-      await stage.run(story(stage));
-    } finally {
-      await stage.close();
-    }
-  };
+async function tell(open: () => Promise<Stage>, story: (stage: Stage) => Promise<void>): Promise<void> {
+  const stage = await open();
+  try {
+    await stage.run(story(stage));
+  } finally {
+    await stage.close();
+  }
+}
 
+const RUN_TASKS = [
+  { key: 'a', capability: 'job' },
+  { key: 'b', capability: 'parent' },
+  { key: 'c', capability: 'job', after: ['a'] },
+];
+/** Fills the cap, and publishes the runs. One without an id has no message id either. */
+async function flood(stage: Stage, runs: object[]) {
+  const filled = await fill(stage, 'capability:job');
+  const { ports, config } = stage.app.instance;
+  for (const run of runs) {
+    const body = Buffer.from(JSON.stringify({ tasks: RUN_TASKS, ...run }));
+    await ports.bus.publish({ exchange: `${config.MUSTER_PREFIX}.submit`, routingKey: 'run', body });
+  }
+  await until(stage.operator, async () => (await waitlisted(stage.operator)) === runs.length);
+  return filled;
+}
+
+/** Each way into and out of a waitlist. These need the queues and the logins of a deployment. */
+export function waitlistsSuite(open: () => Promise<Stage>): void {
   describe.each([
     ['capability:job', 'task task.job.p2'],
     ['tenant:acme', 'agent ann'],
   ])('tasks over the cap %s, published to %s', (cap, to) => {
     for (const [title, story] of Object.entries(STORIES))
-      it(title, () => tell((stage) => story(stage, cap, to)), 90_000);
+      it(title, () => tell(open, (stage) => story(stage, cap, to)), 90_000);
   });
 
   describe('runs over a cap', () => {
-    const tasks = [
-      { key: 'a', capability: 'job' },
-      { key: 'b', capability: 'parent' },
-      { key: 'c', capability: 'job', after: ['a'] },
-    ];
-    /** Fills the cap, and publishes the runs. One without an id has no message id either. */
-    async function flood(stage: Stage, runs: object[]) {
-      const filled = await fill(stage, 'capability:job');
-      const { ports, config } = stage.app.instance;
-      for (const run of runs) {
-        const body = Buffer.from(JSON.stringify({ tasks, ...run }));
-        await ports.bus.publish({ exchange: `${config.MUSTER_PREFIX}.submit`, routingKey: 'run', body });
-      }
-      await until(stage.operator, async () => (await waitlisted(stage.operator)) === runs.length);
-      return filled;
-    }
-
     it(
       'are counted, and a cancellation reaches their tasks before they can start',
       () =>
-        tell(async (stage) => {
+        tell(open, async (stage) => {
           const { operator } = stage;
           const labels = { batch: 'bad' };
           const { finish } = await flood(stage, [{ labels }, { labels }, { id: 'bad', labels }, { id: 'good' }]);
@@ -150,11 +151,31 @@ export function waitlistsSuite(open: () => Promise<Stage>): void {
         }),
       90_000,
     );
+  });
 
+  it(
+    'moves waitlisted tasks before they can start',
+    () =>
+      tell(open, async (stage) => {
+        const { operator, app } = stage;
+        const { ran, finish } = await fill(stage, 'capability:job');
+        await publish(app, ids('typo', 10));
+        await until(operator, async () => (await waitlisted(operator)) === 10);
+        expect(await operator.backlog.move({ capability: 'job' }, 'parent')).toMatchObject({ changed: 12, refused: 0 });
+        await until(operator, () => ran.length >= 10);
+        expect((await finish()).sort()).toEqual(ids('typo', 10).map((id) => `${id} as parent`));
+      }),
+    90_000,
+  );
+}
+
+/** The order of waitlisted work, and repairs that overlap with its start. */
+export function waitlistRulesSuite(open: () => Promise<Stage>): void {
+  describe('runs over a cap', () => {
     it(
       'are accepted in their order if they have an order key',
       () =>
-        tell(async (stage) => {
+        tell(open, async (stage) => {
           const { operator, app } = stage;
           const { ran, finish } = await fill(stage, 'capability:job');
           const { ports, config } = app.instance;
@@ -175,7 +196,7 @@ export function waitlistsSuite(open: () => Promise<Stage>): void {
     it(
       'have the same dependents in the preview of a cancellation as in its report',
       () =>
-        tell(async (stage) => {
+        tell(open, async (stage) => {
           const { backlog } = stage.operator;
           const chain = [
             { key: 'a', capability: 'parent' },
@@ -197,7 +218,7 @@ export function waitlistsSuite(open: () => Promise<Stage>): void {
     it(
       'take turns with waitlisted tasks',
       () =>
-        tell(async (stage) => {
+        tell(open, async (stage) => {
           const { operator, app } = stage;
           const single = (id: string) => ({ id, tasks: [{ key: 'a', capability: 'job' }] });
           const { ran, finish } = await flood(stage, ids('run', 10).map(single));
@@ -214,7 +235,7 @@ export function waitlistsSuite(open: () => Promise<Stage>): void {
     it(
       'are reached by the capability of any task, and their other tasks run',
       () =>
-        tell(async (stage) => {
+        tell(open, async (stage) => {
           const { finish } = await flood(stage, [{ id: 'r' }]);
           expect(await stage.operator.backlog.cancel({ capability: 'parent' })).toMatchObject({ changed: 1 });
           expect((await finish()).sort()).toEqual(['r.a', 'r.c']);
@@ -224,24 +245,9 @@ export function waitlistsSuite(open: () => Promise<Stage>): void {
   });
 
   it(
-    'moves waitlisted tasks before they can start',
-    () =>
-      tell(async (stage) => {
-        const { operator, app } = stage;
-        const { ran, finish } = await fill(stage, 'capability:job');
-        await publish(app, ids('typo', 10));
-        await until(operator, async () => (await waitlisted(operator)) === 10);
-        expect(await operator.backlog.move({ capability: 'job' }, 'parent')).toMatchObject({ changed: 12, refused: 0 });
-        await until(operator, () => ran.length >= 10);
-        expect((await finish()).sort()).toEqual(ids('typo', 10).map((id) => `${id} as parent`));
-      }),
-    90_000,
-  );
-
-  it(
     'starts no waitlisted task while a repair is in progress, even if the cap has room',
     () =>
-      tell(async (stage) => {
+      tell(open, async (stage) => {
         const { operator, app } = stage;
         const { ports } = operator.instance;
         const { ran, finish } = await fill(stage, 'capability:job');
@@ -262,7 +268,7 @@ export function waitlistsSuite(open: () => Promise<Stage>): void {
   it(
     'starts no task between its storing by a repair and its change, even from its original message',
     () =>
-      tell(async (stage) => {
+      tell(open, async (stage) => {
         const { operator, app } = stage;
         const { ran, finish } = await fill(stage, 'capability:job');
         await publish(app, ['held']);
@@ -280,7 +286,7 @@ export function waitlistsSuite(open: () => Promise<Stage>): void {
   it(
     'cancels the queued tasks that an interrupted repair has stored, and no delayed ones',
     () =>
-      tell(async (stage) => {
+      tell(open, async (stage) => {
         const { operator, app } = stage;
         await fill(stage, 'capability:job');
         await publish(app, ['held']);
@@ -297,7 +303,7 @@ export function waitlistsSuite(open: () => Promise<Stage>): void {
   it(
     'gives room to an urgent task first, and stays within the cap',
     () =>
-      tell(async (stage) => {
+      tell(open, async (stage) => {
         const { operator, app } = stage;
         const { tasks } = operator.instance.ports;
         const { ran, finish } = await fill(stage, 'capability:job');

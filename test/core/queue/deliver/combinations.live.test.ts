@@ -1,8 +1,14 @@
 // Runs combinations.suite.ts on real servers.
 import { pairwise } from '../../../support/pairwise.js';
-import { seedOr } from '../../../support/seeds.js';
+import { IS_FULL_RUN, seedOr } from '../../../support/seeds.js';
 import { world } from '../../../support/world.js';
 import { combinationsSuite, POSSIBLE } from './combinations.suite.js';
+
+const PAIRS = pairwise(POSSIBLE, seedOr(1) + 1);
+/** Each value of each dimension at least once. combinations.test.ts has every pair. */
+const VALUES = PAIRS.filter((one, index) =>
+  Object.entries(one).some(([name, value]) => PAIRS.findIndex((other) => Object(other)[name] === value) === index),
+);
 
 combinationsSuite(
   async () => {
@@ -19,5 +25,5 @@ combinationsSuite(
       close: () => live.close(),
     };
   },
-  pairwise(POSSIBLE, seedOr(1) + 1),
+  IS_FULL_RUN ? PAIRS : VALUES,
 );

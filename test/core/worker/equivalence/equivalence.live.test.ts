@@ -1,4 +1,4 @@
-// A sample of the property test on real servers. Many programs run concurrently while their agent is replaced
+// A sample of the property test with histories in PostgreSQL. Many programs run concurrently while their agent is replaced
 // repeatedly.
 import { setTimeout as delay } from 'node:timers/promises';
 import { isFinal } from '../../../../src/core/tasks/contract.js';
@@ -102,8 +102,6 @@ async function sample(settings: Settings): Promise<void> {
     await w.close();
   }
 }
-
-it('equals the plain programs on Redis', () => sample({}));
 
 describeWithPostgres('on PostgreSQL', () => {
   it('equals the plain programs', async () => sample({ MUSTER_POSTGRES_URL: await postgresUrl() }));

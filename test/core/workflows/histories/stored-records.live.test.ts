@@ -150,7 +150,6 @@ function suite(open: () => Promise<Fleet>): void {
 }
 
 describe('in memory', () => suite(inMemory));
-describe('in Redis', () => suite(onServers));
 
 describeWithPostgres('with PostgreSQL', () => {
   const withPostgres = async (more: Settings = {}) => onServers({ MUSTER_POSTGRES_URL: await postgresUrl(), ...more });

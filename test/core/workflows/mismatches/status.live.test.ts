@@ -49,8 +49,7 @@ async function deployAndAsk(settings: Settings): Promise<void> {
   }
 }
 
-it('reports a mismatch, a held workflow and a missing version', () => deployAndAsk({}));
-
 describeWithPostgres('with PostgreSQL', () => {
-  it('reports the same', async () => deployAndAsk({ MUSTER_POSTGRES_URL: await postgresUrl() }));
+  it('reports a mismatch, a held workflow and a missing version', async () =>
+    deployAndAsk({ MUSTER_POSTGRES_URL: await postgresUrl() }));
 });

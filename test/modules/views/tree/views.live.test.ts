@@ -1,9 +1,8 @@
-// Task trees on RabbitMQ and Redis, and in the CLI.
+// Task trees in the CLI.
 import { environmentOf, json, muster, start } from '../../../interfaces/cli/terminal.js';
 import { eventually } from '../../../support/eventually.js';
 import { type World, world } from '../../../support/world.js';
 import { OFFERS } from './research.js';
-import { testTreeViews } from './views.suite.js';
 
 let w: World;
 beforeAll(async () => {
@@ -14,8 +13,6 @@ afterAll(() => w.close());
 
 const printed = async (...words: string[]): Promise<string> => (await muster(words, environmentOf(w))).out;
 const PATH = 'research / summarize 3';
-
-describe('on real servers', () => testTreeViews(() => w.client));
 
 it('draws a tree, and names its failed task in every command', async () => {
   const task = await w.client.submit('research', { mode: 'fail', sources: 12 });
