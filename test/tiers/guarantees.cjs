@@ -30,6 +30,7 @@ const GUARANTEES = {
     'core/queue/deliver/combinations.test.ts',
     'core/queue/deliver/combinations.live.test.ts',
     'core/tasks/backlog.test.ts',
+    'core/policies/releases/releases.test.ts',
     'core/policies/releases/releases.live.test.ts',
     'sim/lost-messages.test.ts',
     'faults/agent-lost.test.ts',
@@ -46,7 +47,11 @@ const GUARANTEES = {
     'python/api.test.ts',
     'access/keys.live.test.ts',
   ],
-  G13: ['modules/views/audit/audit.live.test.ts', 'modules/views/audit/rules.test.ts'],
+  G13: [
+    'modules/views/audit/audit.live.test.ts',
+    'modules/views/audit/dead-letters.test.ts',
+    'modules/views/audit/rules.test.ts',
+  ],
   G14: ['core/queue/deliver/all-clear.test.ts', 'modules/views/backlog/hung.test.ts', 'faults/broker-alarms.test.ts'],
 
   Once: [PROMISE_SAMPLE, ...TASK_STORE],
@@ -57,6 +62,7 @@ const GUARANTEES = {
     'core/policies/budgets/store.live.test.ts',
     'modules/tenancy/tenants/store.live.test.ts',
     'modules/tenancy/tenants/tenants.live.test.ts',
+    'modules/tenancy/tenants/tenants.test.ts',
   ],
   Truth: [PROMISE_SAMPLE, 'core/policies/costs/redis-store.live.test.ts'],
 

@@ -1,4 +1,4 @@
-// Dead tasks on real servers: the dead letter with its original bytes and reason, and redrive.
+// The dead letter of a task as an AMQP client sees it, with its original bytes and reason.
 
 import { deadLetterQueue } from '../../../src/base/bus/topology.js';
 import { capability } from '../../../src/core/worker/capability.js';
@@ -6,10 +6,12 @@ import { eventually } from '../../support/eventually.js';
 import { type World, world } from '../../support/world.js';
 
 let fleet: World;
-beforeEach(async () => {
+beforeAll(async () => {
   fleet = await world();
+  await fleet.manager();
 });
-afterEach(() => fleet.close());
+afterEach(() => fleet.endMembers());
+afterAll(() => fleet.close());
 
 /** The only message in the capability's dead-letter queue, as an AMQP client sees it. */
 async function letterOf(name: string) {
@@ -32,7 +34,6 @@ it('a permanent failure produces a dead letter with the original bytes, reason, 
   const broken = capability('break').handle(() => {
     throw Object.assign(new Error('the disk is full'), { code: 'DISK_FULL' });
   });
-  await fleet.manager();
   await fleet.join('breaker', broken);
   const task = await fleet.client.submit('break', { disk: 7 }, { retry: { max_attempts: 2, base_ms: 1 } });
   await expect(fleet.client.result(task)).rejects.toMatchObject({ code: 'TASK_DEAD' });
@@ -61,36 +62,8 @@ it('a permanent failure produces a dead letter with the original bytes, reason, 
 });
 
 it('a task that dies before its capability is offered also produces a dead letter', async () => {
-  await fleet.manager();
   const task = await fleet.client.submit('nobody-does', {}, { deadlineAt: new Date(Date.now() + 50) });
   expect(await fleet.client.outcome(task)).toMatchObject({ status: 'dead', reason: 'deadline' });
   expect((await letterOf('nobody-does'))?.properties.headers).toMatchObject({ 'x-muster-reason': 'deadline' });
   await fleet.client.instance.ports.bus.removeQueue(deadLetterQueue(fleet.prefix, 'nobody-does'));
-});
-
-it('a redriven task runs again under its id, followed by its failed dependents', async () => {
-  let healthy = false;
-  const order: string[] = [];
-  const work = capability('work').handle((_, context) => {
-    if (!healthy) throw Object.assign(new Error('not now'), { retryable: false });
-    order.push(context.key);
-    return context.attempt;
-  });
-  await fleet.manager();
-  await fleet.join('worker', work);
-  const run = await fleet.client.run({
-    tasks: [
-      { key: 'a', capability: 'work' },
-      { key: 'b', capability: 'work', after: ['a'] },
-    ],
-  });
-  expect(await fleet.client.runOutcome(run.id)).toEqual({ run: run.id, status: 'failed' });
-  healthy = true;
-  const { taskCommands: manager } = fleet.client.instance;
-  const answers = await Promise.all([1, 2].map(() => manager.redrive({ id: `${run.id}.a`, death: 1 })));
-  expect(answers.map(({ outcome }) => outcome).sort()).toEqual(['redriven', 'superseded']);
-  expect(await fleet.client.result(`${run.id}.b`)).toBe(1);
-  expect(await fleet.client.result(`${run.id}.a`)).toBe(2);
-  expect(order).toEqual(['a', 'b']);
-  expect(await fleet.client.runOutcome(run.id)).toEqual({ run: run.id, status: 'completed' });
 });

@@ -1,7 +1,9 @@
 // Readers for tests of streams.
+
 import type { Client } from '../../../../src/app/client/client.js';
 import { applyEntries } from '../../../../src/core/data/output/apply-entries.js';
 import type { StreamEntry, StreamOptions } from '../../../../src/core/data/output/contract.js';
+import { OutputWriter } from '../../../../src/core/data/output/writer.js';
 
 export async function entriesOf(client: Client, task: unknown, options?: StreamOptions): Promise<StreamEntry[]> {
   const entries: StreamEntry[] = [];
@@ -30,3 +32,9 @@ export const chunksOf = (entries: readonly StreamEntry[]): unknown[] => applyEnt
 /** Each chunk as its data, and the other entries as 'RESET' and 'END'. */
 export const outline = (entries: readonly StreamEntry[]): unknown[] =>
   entries.map((entry) => (entry.type === 'chunk' ? entry.data : entry.type.toUpperCase()));
+
+/** Returns a function that writes now what the process would write within 20 ms. */
+export function recordEnder(): () => Promise<unknown> {
+  const opened = jest.spyOn(OutputWriter.prototype, 'open').mock;
+  return () => Promise.all(opened.results.map(({ value }) => value.flush()));
+}

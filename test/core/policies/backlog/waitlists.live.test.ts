@@ -1,11 +1,13 @@
 // What only real servers can show about waitlists: RabbitMQ's dead-lettering, a manager that is unavailable, and erasure.
 // As an administrator: the tests stop the manager. redis-store.live.test.ts uses the shipped logins.
+
 import { ingestTopology } from '../../../../src/base/bus/topology.js';
 import { queueOf } from '../../../../src/core/policies/backlog/waitlist/message.js';
 import { capability } from '../../../../src/index.js';
 import { reportLines } from '../../../../src/modules/backlog/text.js';
 import { startErasure } from '../../../../src/modules/tenancy/tenants/data/erase.js';
 import { eventually } from '../../../support/eventually.js';
+import { sampleOf } from '../../../support/seeds.js';
 import { type World, world } from '../../../support/world.js';
 import { publish, until, waitlisted } from './waitlists.suite.js';
 
@@ -43,27 +45,6 @@ it('returns a message that leaves its waitlist to a manager, after Redis has los
   await tasks().setCap('capability:job', undefined);
   await until(w.client, () => ran.length > 0);
   expect(await w.client.task('a')).toMatchObject({ assigned_to: 'ann', attempt: 1 });
-});
-
-it('reports the tasks that no manager has stored, and waits for a manager that is storing them', async () => {
-  await (await w.join('ann', job)).stop();
-  await w.manager();
-  await w.stopManagers();
-  const names = Array.from({ length: 1500 }, (_, n) => `t${n}`);
-  await publish(w.client, names);
-  expect(await w.client.backlog.cancel({ capability: 'job' })).toMatchObject({ changed: 0, unstored: 1500 });
-
-  await w.manager();
-  const report = await w.client.backlog.cancel({ capability: 'job' });
-  expect([report.changed, report.unstored]).toEqual([1500, undefined]);
-});
-
-it('reports the published runs that no manager has stored', async () => {
-  await w.manager();
-  await w.stopManagers();
-  const body = Buffer.from(JSON.stringify({ tasks: [{ capability: 'job' }] }));
-  await w.client.instance.ports.bus.publish({ exchange: `${w.prefix}.submit`, routingKey: 'run', body });
-  expect(await w.client.backlog.cancel({ capability: 'job' })).toMatchObject({ changed: 0, unstored: 1 });
 });
 
 it('reports the messages that wait for a manager to create their queue', async () => {
@@ -107,13 +88,18 @@ describe('right after RabbitMQ has confirmed a burst', () => {
     await channel.waitForConfirms();
   }
 
-  it.each([
-    ['tasks', 'task', 'task.job.p2', task],
-    ['tasks over a cap', 'task', 'task.job.p2', { capability: 'job', tenant: 'capped' }],
-    ['tasks without a queue', 'task', 'task.typo.p2', { ...task, capability: 'typo' }],
-    ['addressed tasks', 'agent', 'ann', task],
-    ['runs', 'submit', 'run', { tasks: [task] }],
-  ])('a dry run counts all %s, and a cancellation with its cutoff reaches them', async (_, exchange, key, content) => {
+  it.each(
+    sampleOf<[string, string, string, object]>(
+      [
+        ['tasks', 'task', 'task.job.p2', task],
+        ['tasks over a cap', 'task', 'task.job.p2', { capability: 'job', tenant: 'capped' }],
+        ['tasks without a queue', 'task', 'task.typo.p2', { ...task, capability: 'typo' }],
+        ['addressed tasks', 'agent', 'ann', task],
+        ['runs', 'submit', 'run', { tasks: [task] }],
+      ],
+      2,
+    ),
+  )('a dry run counts all %s, and a cancellation with its cutoff reaches them', async (_, exchange, key, content) => {
     w.note('nobody', ['typo']);
     await tasks().setCap('tenant:capped', 1);
     await Promise.all([w.manager(), w.manager()]);

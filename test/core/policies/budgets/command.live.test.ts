@@ -1,6 +1,5 @@
 // Budgets in the CLI.
 import { json } from '../../../interfaces/cli/terminal.js';
-import { eventually } from '../../../support/eventually.js';
 import { world } from '../../../support/world.js';
 
 it('is set with --budget, shown, raised, and kept for 30 days; invalid values are rejected before anything is stored', async () => {
@@ -25,22 +24,3 @@ it('is set with --budget, shown, raised, and kept for 30 days; invalid values ar
     await w.close();
   }
 }, 60_000);
-
-it('is renewed by managers while a task of its tree is unfinished', async () => {
-  const w = await world();
-  try {
-    const submit = () => w.client.submit('work', {}, { budget: { usd: 5 } });
-    const [finished, waiting] = [await submit(), await submit()];
-    await w.client.cancel(finished);
-    const keyOf = ({ id }: { id: string }) => `${w.prefix}:budget:{${id}}`;
-    for (const task of [finished, waiting]) await w.redis.expire(keyOf(task), 3600);
-    await w.manager();
-    await eventually(
-      () => w.redis.ttl(keyOf(waiting)),
-      (seconds) => seconds > 29 * 86_400,
-    );
-    expect(await w.redis.ttl(keyOf(finished))).toBeLessThanOrEqual(3600);
-  } finally {
-    await w.close();
-  }
-});

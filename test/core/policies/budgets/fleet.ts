@@ -1,4 +1,4 @@
-// A client and its agents for the tests of budgets, on real servers or in memory.
+// A client and its agents for the tests of budgets, in memory.
 
 import { agent } from '../../../../src/app/agent/define.js';
 import type { Client } from '../../../../src/app/client/client.js';
@@ -9,9 +9,6 @@ import type { AgentOptions } from '../../../../src/core/worker/agent-options.js'
 import type { Offer } from '../../../../src/core/worker/capability.js';
 import { explain } from '../../../../src/modules/views/why/read.js';
 import { eventually } from '../../../support/eventually.js';
-import { world } from '../../../support/world.js';
-
-export const KINDS = ['in memory', 'on RabbitMQ and Redis'] as const;
 
 export interface BudgetFleet {
   readonly client: Client;
@@ -19,16 +16,7 @@ export interface BudgetFleet {
   close(): Promise<void>;
 }
 
-export async function openFleet(kind: (typeof KINDS)[number]): Promise<BudgetFleet> {
-  if (kind === 'on RabbitMQ and Redis') {
-    const w = await world();
-    await w.manager();
-    return {
-      client: w.client,
-      join: (offers, options, id = 'ann') => w.join(id, offers, options),
-      close: () => w.close(),
-    };
-  }
+export async function openFleet(): Promise<BudgetFleet> {
   const client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent', MUSTER_PREFIX: 'budgets' } });
   const running: { stop(): Promise<void> }[] = [];
   return {

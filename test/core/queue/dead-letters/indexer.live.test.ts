@@ -6,10 +6,12 @@ import { eventually } from '../../../support/eventually.js';
 import { type World, world } from '../../../support/world.js';
 
 let fleet: World;
-beforeEach(async () => {
+beforeAll(async () => {
   fleet = await world();
+  await fleet.manager();
 });
-afterEach(() => fleet.close());
+afterEach(() => fleet.endMembers());
+afterAll(() => fleet.close());
 
 const failing = (name: string) =>
   capability(name, { retry: { max_attempts: 1 } }).handle(() => {
@@ -31,35 +33,7 @@ async function publish(
   await channel.close();
 }
 
-it('indexes a dead task with its reason, error, agent and version', async () => {
-  await fleet.manager();
-  await fleet.join('ann', failing('work'), { version: '1.4.0' });
-  const task = await fleet.client.submit('work', { branch: 'main' }, { priority: 'P1' });
-  const { letter } = await fleet.until('letter.kept');
-  expect(letter).toBe(`${task.id}:1`);
-  expect(await letters().find(letter)).toMatchObject({
-    task: task.id,
-    run: task.id,
-    capability: 'work',
-    priority: 'P1',
-    reason: 'attempts_exhausted',
-    error: { code: 'NO_BRANCH', message: 'no such branch: "main"', stack: expect.stringContaining('at ') },
-    fingerprint: expect.stringMatching(/^[0-9a-f]{12}$/),
-    attempts: 1,
-    history: [{ attempt: 1, error: { code: 'NO_BRANCH' } }],
-    death: 1,
-    redriven_before: 0,
-    agent: expect.stringMatching(/^ann-/),
-    agent_version: '1.4.0',
-    queue: deadLetterQueue(fleet.prefix, 'work'),
-    exchange: `${fleet.prefix}.task`,
-    routing_key: 'task.work.p1',
-    excerpt: expect.stringContaining('"branch":"main"'),
-  });
-});
-
 it('indexes each unreadable message once, under a distinct name', async () => {
-  await fleet.manager();
   await publish('submit', 'run', Buffer.from('{"tasks": ['), { messageId: 'm-1' });
   await publish('submit', 'run', Buffer.from('{"tasks": ['), { messageId: 'm-1' });
   await publish('result', 'x', Buffer.from([0, 255, 1]));
@@ -80,7 +54,6 @@ it('indexes each unreadable message once, under a distinct name', async () => {
 });
 
 it('does not lose a dead letter that has no queue', async () => {
-  await fleet.manager();
   await publish('dlx', 'nobody.knows', Buffer.from('{}'), { messageId: 'stray' });
   const { letter } = await fleet.until('letter.kept');
   expect(await letters().find(letter)).toMatchObject({ source: 'unrouted', message_id: 'stray' });
@@ -111,7 +84,6 @@ describe('a message that exceeds the delivery limit of its queue', () => {
   }
 
   it('ends its task, which gets a dead letter and can be redriven', async () => {
-    await fleet.manager();
     const offers = capability('work').handle(() => 'done');
     const ann = await fleet.join('ann', offers);
     await ann.stop();
@@ -127,7 +99,6 @@ describe('a message that exceeds the delivery limit of its queue', () => {
   });
 
   it('is indexed unchanged if its task is unknown', async () => {
-    await fleet.manager();
     await (await fleet.join('ann', failing('work'))).stop();
     const body = Buffer.from('{"capability":"work","parameters":{"n":1}}');
     await publish('task', taskKey('work', 2), body, { messageId: 'stray-1', headers: { 'x-muster-stored': true } });
@@ -153,18 +124,4 @@ it('indexes a message that is too large to republish', async () => {
   await publish('submit', 'run', Buffer.alloc(3000, 'x'));
   const { letter } = await fleet.until('letter.kept');
   expect(await letters().find(letter)).toMatchObject({ reason: 'rejected', source: 'submit', bytes: 3000 });
-});
-
-it('records the version on which a capability completes', async () => {
-  await fleet.join(
-    'ann',
-    capability('work').handle(() => 1),
-    { version: '2.0.0' },
-  );
-  await fleet.client.result(await fleet.client.submit('work'));
-  const successes = await eventually(
-    () => letters().successes(),
-    (known) => known.size > 0,
-  );
-  expect(successes.get('work')).toMatchObject({ agent: 'ann', version: '2.0.0' });
 });

@@ -1,12 +1,9 @@
-// Tenants on real servers: onboarding, their limits, and their budgets through the loss of Redis.
+// Tenants in the CLI, and their budgets through the loss of Redis.
 import { keysFor } from '../../../../src/app/catalog.js';
-import { agent, capability, workflow } from '../../../../src/index.js';
+import { agent } from '../../../../src/index.js';
 import { removeTenant } from '../../../../src/modules/tenancy/tenants/remove.js';
-import { KINDS, openFleet } from '../../../core/policies/budgets/fleet.js';
 import { environmentOf, json, muster } from '../../../interfaces/cli/terminal.js';
 import { deleteKeys } from '../../../support/delete-keys.js';
-import { eventually } from '../../../support/eventually.js';
-import { serving } from '../../../support/http.js';
 import { describeWithPostgres, postgresUrl } from '../../../support/postgres.js';
 import { type World, world } from '../../../support/world.js';
 import { pay, payAll, tenant } from './payments.js';
@@ -58,84 +55,6 @@ describe('on one Redis', () => {
     expect(left.filter((key) => !key.endsWith(':tenants:keys'))).toEqual([]);
     expect((await w.client.limits.get('tenant:acme'))?.rate).toBeUndefined();
   });
-
-  it('of concurrent calls, one creates the tenant, and only its key is valid', async () => {
-    const all = await Promise.all([1, 2, 3].map(() => w.client.tenants.create({ name: tenant, rate: '60/60s' })));
-    const [key, ...others] = all.flatMap((each) => each.key ?? []);
-    const valid = (await w.client.tenants.create({ name: tenant, rate: '60/min' })).keys.filter(
-      ({ state }) => state === 'valid',
-    );
-    expect([others, valid.map(({ id }) => key!.includes(id))]).toEqual([[], [true]]);
-  });
-
-  it.each([
-    { name: 'a b' },
-    { name: 'x'.repeat(57), concurrency: 1 },
-    { name: tenant, budget: { usd: -1 } },
-    { name: tenant, burst: 5 },
-    { name: tenant, role: 'admin' },
-    { name: tenant, per: 'week' },
-  ])('refuses %j, and stores nothing', async (given) => {
-    await expect(w.client.tenants.create(given as never)).rejects.toMatchObject({ code: 'INVALID_INPUT' });
-    expect([await w.client.tenants.list(), await w.client.instance.ports.apiKeys.list()]).toEqual([[], []]);
-  });
-
-  it('the limit of a tenant holds back its tasks however they were submitted, and no others', async () => {
-    const { client } = w;
-    const http = await serving(client);
-    const task = { capability: 'work', tenant };
-    const queued = await client.submit('work', {}, { tenant });
-    await client.tenants.create({ name: tenant, concurrency: 0 });
-    await w.manager();
-    await w.join('ann', [
-      capability('work').handle(() => null),
-      capability('parent').handle(async (_, context) => (await context.client.submit('work', {}, { tenant })).id),
-    ]);
-    await client.submit('work', {}, { tenant, limits: ['other'] });
-    await client.run({ tasks: [task] });
-    await http.ask('POST /api/v1/tasks', { body: task }).finally(() => http.stop());
-    await client.result(await client.submit('parent', {}, { tenant: 'bits' }));
-    await client.schedules.add({ name: 'tick', every_ms: 1000, task });
-    await w.until('schedule.fired');
-    await client.schedules.remove('tick');
-    const body = Buffer.from(JSON.stringify(task));
-    (await (await w.amqp()).createChannel()).publish(`${w.prefix}.task`, 'task.work.p2', body, {
-      messageId: 'published',
-    });
-    for (const other of ['bits', undefined]) await client.result(await client.submit('work', {}, { tenant: other }));
-    const ofTenant = async () => (await client.tasks({ capability: 'work' })).filter((one) => one.tenant === tenant);
-    const all = await eventually(
-      ofTenant,
-      (some) => some.length >= 7 && some.every(({ status }) => status === 'limited'),
-    );
-    expect(all.map(({ id }) => id)).toContain(queued.id);
-    await client.tenants.set(tenant, { concurrency: 'none' });
-    for (const { id } of all) await client.result(id);
-  });
-});
-
-it.each(KINDS)('parents that wait for their subtasks share one slot with them, %s', async (kind) => {
-  const fleet = await openFleet(kind);
-  try {
-    const { client } = fleet;
-    let [running, most] = [0, 0];
-    await client.tenants.create({ name: tenant, concurrency: 1 });
-    const leaf = capability('leaf').handle(async () => {
-      most = Math.max(most, ++running);
-      await new Promise(setImmediate);
-      running -= 1;
-    });
-    const waits = capability('waits').handle(async (_, { client }) => {
-      await Promise.all([1, 2].map(async () => client.result(await client.submit('leaf', {}))));
-    });
-    const top = workflow('top', (_, flow) => Promise.all([flow.task('a', 'waits', {}), flow.task('b', 'leaf', {})]));
-    await fleet.join([leaf, waits, top], { concurrency: 8 });
-    const roots = ['top', 'top', 'waits', 'waits', 'leaf'].map((name) => client.submit(name, {}, { tenant }));
-    for (const root of roots) await client.result(await root);
-    expect(most).toBe(1);
-  } finally {
-    await fleet.close();
-  }
 });
 
 describeWithPostgres('with PostgreSQL', () => {

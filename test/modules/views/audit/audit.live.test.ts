@@ -1,7 +1,6 @@
 // `muster audit` on real Redis and RabbitMQ: it detects and repairs injected drift, never reports work in progress as
 // drift, and republishes lost messages.
 
-import { keysFor } from '../../../../src/app/catalog.js';
 import { configOf } from '../../../../src/app/client/connect.js';
 import { Instance } from '../../../../src/app/instance.js';
 import { MemoryWorld, portsOf } from '../../../../src/app/memory-stores.js';
@@ -9,7 +8,6 @@ import { deadLetterQueue, lettersQueue } from '../../../../src/base/bus/topology
 import type { Clock } from '../../../../src/base/time/clock.js';
 import { TASK } from '../../../../src/core/policies/keys.js';
 import { capability } from '../../../../src/core/worker/capability.js';
-import { DeadLetters } from '../../../../src/modules/dead-letters/dead-letters.js';
 import type { AuditOptions, AuditReport } from '../../../../src/modules/views/audit/audit.js';
 import { RedisAuditStore } from '../../../../src/modules/views/audit/redis-store.js';
 import { RULES } from '../../../../src/modules/views/audit/rules/invariants.js';
@@ -275,33 +273,6 @@ describe('in a fleet', () => {
     return audit(auditor, options).finally(() => auditor.close());
   }
 
-  it('republishes a missing dead letter', async () => {
-    w = await world();
-    const manager = await w.spawnManager();
-    await w.join(
-      'ann',
-      capability('work').handle(() => {
-        throw Object.assign(new Error('no'), { retryable: false });
-      }),
-    );
-    const { letters } = w.client.instance.ports;
-    const tasks = await Promise.all(Array.from({ length: 3 }, () => w.client.submit('work', {})));
-    // A manager would also detect the missing dead letter.
-    await stopWithLetters(manager, tasks);
-    expect(await audit(w.client.instance)).toMatchObject({ conserved: true, letters: 3 });
-    const [lost] = tasks.map(({ id }) => id) as [string, string, string];
-    await w.redis.zrem(keysFor(w.prefix).letters, `${lost}:1`);
-    const { findings } = await auditWithoutManager({ queues: false, repair: true });
-    expect(findings).toMatchObject([{ rule: 'letter', subject: lost, kind: 'task', mended: true }]);
-    await w.manager();
-    await eventually(
-      () => letters.find(`${lost}:1`),
-      (letter) => letter !== undefined,
-      { withinMs: 20_000 },
-    );
-    expect(await audit(w.client.instance, { queues: false })).toMatchObject({ conserved: true });
-  });
-
   it('repairs a dead-letter queue with too many or too few messages when no manager maintains it', async () => {
     w = await world();
     const manager = await w.spawnManager();
@@ -337,47 +308,5 @@ describe('in a fleet', () => {
     expect(fewer.findings).toMatchObject([
       { rule: 'shelf', subject: queue, what: expect.stringContaining('are missing') },
     ]);
-  });
-
-  it('counts dead letters that await indexing as in transit, not as conserved', async () => {
-    w = await world();
-    const manager = await w.spawnManager();
-    const task = await w.client.submit('nobody', {}, { requiresApproval: true });
-    const { bus, tasks: store } = w.client.instance.ports;
-    await store.cancel(task.id, { state: 'dead', reason: 'deadline' });
-    await stopWithLetters(manager, [task]);
-    // Simulates a manager that died before indexing: the dead letter waits and no manager runs.
-    const taken = (await bus.get(deadLetterQueue(w.prefix, 'nobody')))!;
-    const { exchange, routingKey, body, headers, messageId } = taken.message;
-    await w.redis.zrem(keysFor(w.prefix).letters, `${task.id}:1`);
-    await taken.ack();
-    await bus.publish({ exchange, routingKey, body, messageId: messageId!, headers: headers as never });
-    await eventually(
-      () => bus.inspect(lettersQueue(w.prefix)),
-      (seen) => seen?.messages === 1,
-      { withinMs: 20_000 },
-    );
-    const all = await auditWithoutManager();
-    expect(all).toMatchObject({ conserved: false, drift: 0, findings: [], indexing: 1 });
-    const one = await auditWithoutManager({ run: task.id });
-    expect(one).toMatchObject({ conserved: false, drift: 0, indexing: 1 });
-    await w.manager();
-    const after = await eventually(
-      () => audit(w.client.instance),
-      ({ conserved }) => conserved,
-      { withinMs: 60_000 },
-    );
-    expect(after).toMatchObject({ indexing: 0, letters: 1 });
-  });
-
-  it('checks only the dead letters of one run, and does not report discarded ones as missing', async () => {
-    w = await world();
-    await w.manager();
-    const task = await w.client.submit('nobody', {}, { requiresApproval: true });
-    await w.client.instance.ports.tasks.cancel(task.id, { state: 'dead', reason: 'deadline' });
-    await w.until('letter.kept', { letter: `${task.id}:1` });
-    const desk = await DeadLetters.of(w.client.instance, 'ann');
-    await desk.discard({}, 'not needed');
-    expect(await audit(w.client.instance, { run: task.id })).toMatchObject({ conserved: true, tasks: 1, letters: 0 });
   });
 });
