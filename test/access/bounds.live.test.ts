@@ -56,12 +56,10 @@ describe('an agent whose key is restricted to some capabilities', () => {
     expect(await queueIsThere('rule')).toBe(false);
     expect((await http.ask('GET /agents/miller', as(key))).status).toBe(404);
     expect((await http.ask('POST /register', as(key, card('other', 'mill')))).body.code).toBe('FORBIDDEN');
-    fleet.note('miller', ['mill']);
     expect((await http.ask('POST /register', as(key, card('miller', 'mill')))).status).toBe(201);
   });
 
   it('gets tasks only for those capabilities, even if another caller registered it with more', async () => {
-    fleet.note('baker', ['bake', 'rule']);
     const all = await http.ask('POST /register', as(await operatorKey(), card('baker', 'bake', 'rule')));
     expect(all.status).toBe(201);
     const key = await agentKey('baker', ['bake']);
@@ -81,7 +79,6 @@ describe('an agent whose key is restricted to some capabilities', () => {
 
   it('can register any capability if the key allows it', async () => {
     const key = await agentKey('jack', ['*']);
-    fleet.note('jack', ['whatever']);
     expect((await http.ask('POST /register', as(key, card('jack', 'whatever')))).status).toBe(201);
   });
 });

@@ -29,7 +29,6 @@ beforeAll(async () => {
     ],
     users: [{ name: 'shop', role: 'publisher', postgres: true, instances: ['storefront'], ...GRANTS }],
   });
-  for (const name of [...GRANTS.subscriptions, 'foreign']) w.admin.noteDurable(name);
   client = await w.connect();
 });
 afterAll(() => w.close(/^agent\.(outdated|patient):/));
@@ -280,7 +279,6 @@ describe('commands', () => {
   });
 
   it('topology apply declares queues with MUSTER_TOPOLOGY=check', async () => {
-    w.admin.note('echo', ['planned']);
     const environment = { ...w.logins.as('manager'), MUSTER_TOPOLOGY: 'check' };
     const { document } = await json(['topology', 'apply', '--capability', 'planned'], environment);
     expect(document.made).toContain(w.admin.queueOf('planned'));

@@ -290,7 +290,6 @@ describe('within its permissions', () => {
     };
     const page = capability('page').handle(() => 'served');
     try {
-      locked.w.note('web-traced', ['page']);
       const running = await defineAgent('web-traced', page).start({
         settings: { ...locked.w.settings, ...settings },
         signals: false,

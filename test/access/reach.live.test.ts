@@ -41,7 +41,6 @@ describe('with keys', () => {
 
   beforeAll(async () => {
     w = await world({ settings: { MUSTER_API_RATE: 0 } });
-    w.note('ann', ['review']);
     const desk = new ApiKeys({ ...w.client.instance.ports, store: w.client.instance.ports.apiKeys, actor: 'tester' });
     for (const [who, key] of Object.entries(KEYS)) keys[who as Who] = (await desk.create({ label: who, ...key })).key;
     await w.manager();

@@ -86,7 +86,6 @@ const offers = [
 
 beforeAll(async () => {
   fleet = await world({ settings: { MUSTER_API_RATE: 0, MUSTER_BLOBS: pathToFileURL(blobs).href } });
-  fleet.note('ann', ['nobody', 'page']);
   await Promise.all([fleet.manager(), fleet.join('ann', offers, { concurrency: 10 })]);
   const { config, ports } = fleet.client.instance;
   const store = new RedisKeyStore(fleet.redis, keysFor(fleet.prefix));

@@ -73,7 +73,6 @@ describe.each(sampleOf(['with', 'without']))('%s PostgreSQL', (mode) => {
     ),
   )('the table is true for the role %s', async (role, login) => {
     const name = `of-${role}`;
-    w.admin.noteDurable(name);
     const client = await w.connect(login);
     const calls = await sdkCalls(manager, name);
     expect(Object.keys(calls).sort()).toEqual(

@@ -158,7 +158,6 @@ describe('through the API', () => {
   });
 
   it('asks a person once for hitl_approval_required, and publishes the decision', async () => {
-    w.admin.note('asker', ['muster-approval']);
     const listener = await w.connect();
     const [announced, decided]: [TopicEvent[], TopicEvent[]] = [[], []];
     await listener.subscribe('approval.requested', (event) => void announced.push(event));
@@ -192,7 +191,6 @@ describe('through the API', () => {
   });
 
   it('lets a tenant export and erase itself, with a grant and a confirmation', async () => {
-    w.admin.note('nobody', ['report']);
     for (const tenant of ['acme', 'globex']) await client.submit('report', { of: tenant }, { tenant });
     const [plain, own] = [
       await withKey('--role operator --tenant acme'),
@@ -238,7 +236,6 @@ describe('through the API', () => {
 
   it("serves all MCP tools with an agent's login, and no other setting", async () => {
     await w.logins.apply({ agents: [{ id: 'model', capabilities: ['review'] }] });
-    w.admin.note('model', ['review']);
     const { AMQP_URL, REDIS_URL, MUSTER_PREFIX } = w.logins.as('agent.model');
     const env = { AMQP_URL, REDIS_URL, MUSTER_PREFIX, AGENT_ID: 'model' } as Record<string, string>;
     const args = [`${root}/bin/mcp-agent-swarm.cjs`];

@@ -61,7 +61,6 @@ async function startPython(): Promise<void> {
   http = await serving(api, { authenticator: openAccess(config, ports.apiKeys, ports.clock, false) });
   const command = 'access keys create --role agent --agent python --capability answer_ticket --label template';
   const { out } = await muster(command.split(' '), w.logins.as('operator'));
-  w.admin.note('python', ['answer_ticket']);
   const python = await spawnPython(['-B', '-c', PYTHON_AGENT], {
     api: http.api.url,
     cwd: join(ROOT, 'templates/python'),

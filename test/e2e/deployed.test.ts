@@ -46,7 +46,6 @@ it.each(Object.keys(started))(
     try {
       const { AMQP_URL, REDIS_URL, MUSTER_PREFIX } = foreign.settings;
       const environment = { AMQP_URL, REDIS_URL, MUSTER_PREFIX };
-      foreign.remember(args[1]!, 'greet');
       const agent = run(root, [`${root}/${PROGRAM}`, ...args], environment);
       await printed(agent, 'muster: ready');
       const found = await eventually(

@@ -107,7 +107,6 @@ it(
       await pod(['-e', `${SDK} connect({ name: 'web-2' }).then((client) => echo('web-2').start(client));`], ofPool.env),
       await pod([MUSTER, 'agent', 'run', 'agent.cjs'], ofPool.env),
     ];
-    for (const id of ['web-1', 'web-2', 'web-3']) w.note(id, ['echo']);
     const expectWaiting = async (waiting: readonly Pod[], cause: string): Promise<void> => {
       for (const one of waiting) {
         await printed(one, cause);
@@ -164,7 +163,6 @@ it(
   async () => {
     const settings = JSON.stringify({ ...logins.as('nobody'), ...CHART });
     const program = `${SDK} echo('good').start().then(() => echo('bad').start({ settings: ${settings} }));`;
-    w.note('good', ['echo']);
     const both = await pod(['-e', program], w.settings as Env);
     await printed(both, 'refused this login');
     expect(await probes(both)).toEqual([200, 503]);
@@ -216,7 +214,6 @@ it(
       });
     const [local, wrong] = [await start(''), await start('not-a-key')];
     for (const python of [local, wrong]) await python.printed('is unavailable');
-    w.note('py', ['count-words']);
     await pod([MUSTER, 'api'], { ...(w.settings as Env), MUSTER_API_PORT: String(port) });
     await local.printed("Agent 'py' is running");
     expect(await local.stop()).toBe(0);

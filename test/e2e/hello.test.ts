@@ -40,7 +40,6 @@ it('runs with no services at all', async () => {
 
 it('runs unchanged on RabbitMQ and Redis', async () => {
   const foreign = await Foreign.open();
-  foreign.remember('greeter', 'greet');
   try {
     const { AMQP_URL, REDIS_URL, MUSTER_PREFIX } = foreign.settings;
     expect(await hello({ AMQP_URL, REDIS_URL, MUSTER_PREFIX })).toEqual({ code: 0, out: 'Hello, world!\n', err: '' });
@@ -53,7 +52,6 @@ it('runs unchanged on RabbitMQ and Redis', async () => {
 
 it('runs a worker and a client in two processes', async () => {
   const foreign = await Foreign.open();
-  foreign.remember('resizer', 'resize');
   const { AMQP_URL, REDIS_URL, MUSTER_PREFIX } = foreign.settings;
   const env = { ...process.env, AMQP_URL, REDIS_URL, MUSTER_PREFIX };
   const start = (name: string) =>

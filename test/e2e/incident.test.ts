@@ -12,13 +12,6 @@ const output = /<!-- output: examples\/incident.mjs -->\n```.*\n([\s\S]*?)```/.e
 
 it('prints the documented output', async () => {
   const foreign = await Foreign.open();
-  for (const [agent, offers] of Object.entries({
-    ann: ['investigate', 'ballot', 'undo'],
-    bob: ['investigate'],
-    cid: ['repair'],
-    dee: [],
-  }))
-    for (const capability of offers) foreign.remember(agent, capability);
   try {
     const program = run(root, [file], { ...foreign.settings, MUSTER_LOG_LEVEL: 'silent' });
     expect(await program.ended).toBe(0);

@@ -26,7 +26,6 @@ let w: World;
 let tarball: string;
 beforeAll(async () => {
   w = await world({ settings: { MUSTER_LEASE_MS: 5000 } });
-  w.note('helpdesk', ['answer-ticket', 'answer_ticket', 'support', 'shipping']);
   await w.manager();
   await run(root, `npm pack --silent --pack-destination '${folder}'`);
   tarball = readdirSync(folder)[0]!;
@@ -190,7 +189,7 @@ describeInBrowser('the chat project', () => {
     async function startAgent(): Promise<void> {
       const GATE_URL = `http://127.0.0.1:${(gate.address() as AddressInfo).port}`;
       agent = start(project, 'npm run start:agent', { ...w.settings, GATE_URL });
-      w.note(await agent.printed(/helpdesk-\S+(?= offers)/), []);
+      await agent.printed(/helpdesk-\S+(?= offers)/);
     }
 
     async function startWeb(PORT = '0'): Promise<void> {

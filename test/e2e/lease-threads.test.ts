@@ -17,7 +17,6 @@ const said: Record<string, number>[] = [];
 beforeAll(async () => {
   w = await world({ settings: { MUSTER_LEASE_MS: LEASE_MS } });
   await w.manager();
-  for (let i = 0; i < 4; i++) w.note(`one-${i}`, ['block']);
   const env = { ...process.env, ...Object.fromEntries(Object.entries(w.settings).map(([k, v]) => [k, String(v)])) };
   crowd = fork(path.join(__dirname, 'crowd.cjs'), ['4', String(BLOCK_MS)], { env, silent: true });
   createInterface({ input: crowd.stdout! }).on('line', (line) => said.push(JSON.parse(line)));

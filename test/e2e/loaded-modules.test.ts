@@ -17,7 +17,6 @@ const DECLARATION = /\/(errors|events|keys)\.js$/;
 
 it('hello world loads only the exports and storage guards of optional parts', async () => {
   const foreign = await Foreign.open();
-  foreign.remember('greeter', 'greet');
   try {
     const { AMQP_URL, REDIS_URL, MUSTER_PREFIX } = foreign.settings;
     const env = { AMQP_URL, REDIS_URL, MUSTER_PREFIX };

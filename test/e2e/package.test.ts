@@ -124,7 +124,6 @@ describeUnless(why)('the installed package', () => {
     let foreign: Foreign;
     beforeAll(async () => {
       foreign = await Foreign.open();
-      foreign.remember('resizer', 'resize');
     });
     afterAll(() => foreign.close());
 
@@ -178,7 +177,6 @@ describeUnless(why)('the installed package', () => {
       const { ai } = require('../../package.json').devDependencies;
       const words = ['install', '--omit=optional', '--prefer-offline', '--no-audit', '--no-fund', `ai@${ai}`];
       execFileSync('npm', words, { cwd: project });
-      foreign.remember('researcher', 'research');
       const settings = { ...foreign.settings, PORT: '0', ANTHROPIC_API_KEY: '', OPENAI_API_KEY: '' };
       const server = run('research/server.mjs', settings);
       try {

@@ -15,7 +15,6 @@ describeWithPostgres('the pages on production', () => {
   let w: World;
   beforeAll(async () => {
     w = await world({ settings: { MUSTER_POSTGRES_URL: await postgresUrl() } });
-    w.note('helpdesk', ['answer-ticket']);
   });
   afterAll(() => w.close());
 

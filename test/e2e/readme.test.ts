@@ -11,7 +11,6 @@ const section = /\n## Publish a task.*?\n## /s.exec(read(root, 'README.md'))![0]
 
 itUnless(missing('amqp-tools'))('publishes a task, and replays its dead letter', async () => {
   const foreign = await Foreign.open();
-  foreign.remember('greeter', 'greet');
   try {
     const project = await createProject();
     symlinkSync('node_modules/muster/examples', join(project, 'examples'));

@@ -47,7 +47,6 @@ async function expectEstimate(page: Page): Promise<number | undefined> {
 describeInBrowser('the research example', () => {
   beforeAll(async () => {
     [browser, foreign, models] = await Promise.all([openBrowser(), Foreign.open(), modelServer()]);
-    foreign.remember('researcher', 'research');
   });
   afterEach(async () => {
     program.process.kill('SIGTERM');

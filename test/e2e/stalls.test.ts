@@ -30,7 +30,6 @@ async function withFrozenAgent(
 async function freeze(w: World, { stdin, stdout }: ReturnType<typeof spawn>) {
   const ran: string[] = [];
   createInterface({ input: stdout! }).on('line', (line) => ran.push(line));
-  w.note('frozen', ['job']);
   await w.manager();
   await w.assigns('frozen', 'job');
   const blocking = await w.client.submit('job', 'freeze');

@@ -2,7 +2,6 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { connect as connectSocket } from 'node:net';
 import { join } from 'node:path';
-import { referenceAgents } from '../../samples/src/agents.js';
 import { settingsPath } from '../../src/base/process/settings-file.js';
 import { descendants, ended } from '../interfaces/local/processes.js';
 import { Foreign } from '../protocol/foreign.js';
@@ -33,8 +32,6 @@ const program = (folder: string, ...words: string[]): Program =>
 let foreign: Foreign;
 beforeAll(async () => {
   foreign = await Foreign.open();
-  for (const [id, { definition }] of referenceAgents)
-    for (const { name } of definition.offers) foreign.remember(id, name);
 });
 afterAll(() => foreign.close());
 

@@ -108,7 +108,6 @@ it('answers with 503, and names no server, while Redis is unreachable', async ()
 });
 
 it('serves the example of docs/integrations/a2a.md', async () => {
-  fleet.note('planner', ['plan-trip']);
   const child = spawn(process.execPath, ['bin/muster.cjs', 'agent', 'run', 'examples/a2a.mjs'], {
     cwd: resolve(__dirname, '../..'),
     env: { ...process.env, ...environmentOf(fleet) },

@@ -32,7 +32,6 @@ it(`killing one of two APIs ${KILLS} times loses no task and completes none twic
       ),
   );
   for (const agent of agents) {
-    w.note(agent.id, ['work']);
     expect((await agent.register(['work'])).status).toBe(201);
   }
   for (const [i, agent] of agents.entries()) {

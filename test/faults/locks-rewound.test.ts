@@ -114,7 +114,6 @@ it('a task that Redis has lost does the same while it waits for another task and
     if (begun === 1) await client.result(await client.submit('nobody'));
     return 'moved';
   });
-  w.note('client', ['nobody']);
   const ann = await w.join('ann', move);
   const loseChanges = await remember();
   const task = await w.client.submit('move', {}, { locks: [LOCK] });

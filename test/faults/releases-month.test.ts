@@ -29,7 +29,6 @@ describeWithPostgres('a month of deployments in two languages', () => {
     const { client } = w;
     await w.manager();
     const { api } = await serving(client);
-    w.note('mailer', ['mail']);
     const month = new Month({
       client,
       join: (id, offers, options) => w.join(id, offers, options),

@@ -262,7 +262,6 @@ it('work is found by its source id', async () => {
 });
 
 it('repairs', async () => {
-  w.note('none', ['newsletter', 'sumarize', 'summarize']);
   const { id: newsletter } = await w.client.submit('newsletter');
   const { id: misspelled } = await w.client.submit('sumarize');
   const delayed = await aTask('invoice', {}, 'scheduled', { delayMs: 3_600_000 });
@@ -279,7 +278,6 @@ it('repairs', async () => {
 });
 
 it('subscriptions', async () => {
-  w.noteDurable('billing');
   let calls = 0;
   const listener = () => {
     if (++calls === 1) throw new NonRetryableError('down');
@@ -326,7 +324,6 @@ it('triggers on queues', async () => {
 });
 
 it('an HTTP agent serves a request', async () => {
-  w.note('ann', ['count']);
   const [post, register, claim, , respond] = example('integrations/http-agents', 'requests/claim').split('\n');
   const call = async (line: string, replace = {}) =>
     (await run(`${post}\n${line}`, replace, { API: http.api.url })).out;
@@ -340,7 +337,6 @@ it('an HTTP agent serves a request', async () => {
 });
 
 it('an HTTP agent submits a subtask once', async () => {
-  w.note('bob', ['research', 'summarize']);
   await http.ask('POST /register', {
     body: { agent_id: 'bob', agent_name: 'Bob', capabilities: [{ name: 'research' }] },
   });

@@ -111,7 +111,6 @@ describeWithPostgres('the guide to your own database', () => {
 
   it('a handler and a listener write under their keys', async () => {
     const { client } = app.w;
-    app.w.noteDurable('ledger');
     const given = { capability, client, deliveryOf, pool: app.pool, credit: enter('credit'), book: enter('book') };
     const code = `const handler = ${example('guides/database', "capability('credit')")}`;
     await app.w.join('bank', await evaluate(code, { given, returns: 'handler' }));

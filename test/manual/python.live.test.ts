@@ -43,13 +43,11 @@ describeWithPostgres('the pages on Python', () => {
   });
 
   it('greet the world', async () => {
-    app.w.note('greeter', ['greet']);
     const program = save('hello.py', example('integrations/python', 'Agent("greeter")'));
     expect(await runPython([program], { cwd, api: http.api.url })).toBe('Hello, world!\n');
   });
 
   it('render in a child process', async () => {
-    app.w.note('renderer', ['render']);
     const code = example('integrations/python', 'executor="process"').replace('...', 'return f"{page} {os.getppid()}"');
     const prelude = 'import os\nfrom muster import Agent, SyncContext\nagent = Agent("renderer")\n';
     const python = await spawnPython([save('renderer.py', prelude + code)], { cwd, api: http.api.url });
@@ -62,7 +60,6 @@ describeWithPostgres('the pages on Python', () => {
 
   it('publish a post after its review and an approval', async () => {
     const { client } = app.w;
-    app.w.note('publisher', ['publish']);
     const program = save('publisher.py', example('integrations/python-langgraph', 'Agent("publisher")'));
     const python = await spawnPython([program], { cwd, api: http.api.url });
     await app.w.join('post-reviewer', (await evaluate(read('examples/post-reviewer.mjs'))).offers);
@@ -82,7 +79,6 @@ describeWithPostgres('the pages on Python', () => {
   });
 
   it('have fragments and tests that pass', async () => {
-    app.w.note('shop', ['order', 'charge', 'fulfil', 'fail', 'chat', 'refunds']);
     const examples = {
       middleware: example('guides/application', '@agent.middleware'),
       submit: example('guides/database', 'pool.connection()'),

@@ -40,7 +40,6 @@ async function said(type: string, fields: object): Promise<unknown> {
 }
 
 it('learns which tasks it lost, and rejoins without registering again', async () => {
-  w.note('shy', ['mill']);
   const agent = {
     agent_id: 'shy',
     agent_name: 'Shy',

@@ -1,6 +1,6 @@
 /**
  * Runs the files of examples/protocol as external clients against a private manager, under a private prefix. close()
- * stops the processes, and schedules the removal of the keys and queues.
+ * stops the processes.
  */
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import path from 'node:path';
@@ -14,13 +14,11 @@ import {
   taskQueue,
   unroutedQueue,
 } from '../../src/base/bus/topology.js';
-import { inboxName } from '../../src/core/queue/deliver/agent-queues.js';
 import { agent, type Client, connect, type Offer, serve } from '../../src/index.js';
 import { strangerAt } from '../support/amqp.js';
-import { deleteKeys } from '../support/delete-keys.js';
 import { eventually } from '../support/eventually.js';
 import { Logins } from '../support/logins.js';
-import { namesWithQueues, newPrefix, openSharedRedis, queuesOf } from '../support/prefixes.js';
+import { newPrefix } from '../support/prefixes.js';
 import { sharedAmqpUrl, sharedRedisUrl } from '../support/shared-servers.js';
 import { missingProgram } from '../support/skip.js';
 
@@ -54,8 +52,6 @@ export class Foreign {
     MUSTER_TRACES: 'none',
   };
   readonly #closing: (() => Promise<unknown>)[] = [];
-  /** Capabilities and inboxes that may have queues. */
-  readonly #names = new Set<string>();
   #logins: Logins | undefined;
   client!: Client;
 
@@ -95,15 +91,9 @@ export class Foreign {
 
   /** An SDK agent. */
   async join(id: string, offer: Offer): Promise<void> {
-    this.remember(id, offer.name);
     await this.#logins?.apply({ agents: [{ id, capabilities: [offer.name] }] });
     const running = await agent(id, offer).start({ settings: this.#as(`agent.${id}`) });
     this.#closing.push(() => running.stop());
-  }
-
-  /** Registers an agent that is started elsewhere, so that its queues are removed too. */
-  remember(id: string, capability: string): void {
-    this.#names.add(inboxName(id)).add(capability);
   }
 
   /** Runs an example to its end. */
@@ -148,9 +138,8 @@ export class Foreign {
     return { child, lines };
   }
 
-  /** An external agent, tracked so that its queues are removed. */
+  /** An external agent. */
   async startAgent(file: Program, id: string, capability: string, ready?: string) {
-    this.remember(id, capability);
     await this.#logins?.apply({ agents: [{ id, kind: 'bus', capabilities: [capability] }] });
     return this.start(file, [id, capability], ready, `agent.${id}`);
   }
@@ -192,11 +181,6 @@ export class Foreign {
 
   async close(): Promise<void> {
     for (const end of this.#closing.reverse()) await end();
-    const { prefix } = this;
-    const redis = await openSharedRedis();
-    const queues = queuesOf(prefix, [...this.#names, ...(await namesWithQueues(redis, prefix))]);
-    await deleteKeys(redis, `${prefix}:`);
-    redis.disconnect();
   }
 
   #env(login: string): NodeJS.ProcessEnv {

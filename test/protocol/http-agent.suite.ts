@@ -21,10 +21,7 @@ const SHORT_MS = 2500;
 
 jest.setTimeout(180_000);
 
-export function testHttpAgents(
-  open: (heartbeatMs: number) => Promise<HttpWorld>,
-  note: (id: string, capabilities: string[]) => void,
-): void {
+export function testHttpAgents(open: (heartbeatMs: number) => Promise<HttpWorld>): void {
   let opened: { readonly w: HttpWorld; readonly http: Caller; readonly heartbeatMs: number };
   let w: HttpWorld;
   let http: Caller;
@@ -58,7 +55,6 @@ export function testHttpAgents(
 
   async function joined(id: string, capabilities: string[], more: object = {}): Promise<HttpAgent> {
     const made = new HttpAgent(http.api.url, id);
-    note(id, capabilities);
     const answered = await made.register(capabilities, more);
     expect(answered.status).toBe(201);
     return made;
@@ -280,7 +276,6 @@ export function testHttpAgents(
     const held = await agent.one();
     const { instance } = (await w.client.agents({ capabilities: ['mill'] }))[0]!.agent;
     expect((await agent.register(['mill', 'knead'], { instance })).body.instance).toBe(instance);
-    note('ann', ['knead']);
     expect((await agent.beat()).body).toMatchObject({ lost: [] });
     expect((await agent.register(['mill'])).body.instance).not.toBe(instance);
     agent.holding.clear();

@@ -39,7 +39,6 @@ describeUnless(!hasCurl && 'curl is not installed')('a shell script with curl', 
   }
 
   function start(id: string, url: string): ChildProcess {
-    w.note(id, ['count']);
     const env = { ...process.env, API_URL: url, WAIT_SECONDS: '1' };
     const child = spawn('sh', [FILE, id, 'count'], { env, stdio: 'ignore' });
     running.push(child);

@@ -28,7 +28,6 @@ async function held(capability = 'hold') {
 
 beforeAll(async () => {
   fleet = await world({ settings: { MUSTER_HEARTBEAT_MS: HEARTBEAT_MS, MUSTER_DRAIN_MS: 0 } });
-  fleet.note('py', ['hold', 'spin', 'block', 'slow', 'fail', 'fork', 'flood', 'delegate', 'report']);
   await fleet.manager();
   http = await serving(await fleet.connect('api'));
 });

@@ -14,7 +14,6 @@ beforeAll(async () => {
   w = await world();
   await w.manager();
   http = await serving(w.client);
-  for (const name of ['python', 'other']) w.note(name, ['large', 'busy', 'guarded']);
 });
 afterEach(killPythons);
 afterAll(async () => {

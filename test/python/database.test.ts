@@ -24,7 +24,6 @@ describeWithPostgres("Python and the application's database", () => {
 
   beforeAll(async () => {
     app = await application();
-    app.w.note('shop', ['book', 'decline', 'delegate', 'misspelled']);
     await app.w.manager({ MUSTER_DESTINATIONS: 'amq.gen-*' });
     const channel = await (await app.w.amqp()).createChannel();
     results = (await channel.assertQueue('', { exclusive: true })).queue;

@@ -90,7 +90,6 @@ it('votes on a proposed action over MCP, with Redis alone', async () => {
 it('gives a caller on AMQP the form of response that it selects, from SDK agents and HTTP agents', async () => {
   const { client, prefix } = fleet;
   const { bus } = client.instance.ports;
-  fleet.note('sdk', ['weigh']);
   const broken = Object.assign(new Error('no scale'), { code: 'ERROR' });
   const weigh = capability('weigh').handle((input) => (Object(input).kg ? input : Promise.reject(broken)));
   const sdk = await agent('sdk', weigh).start(await fleet.connect('sdk'));

@@ -11,7 +11,6 @@ let python: PythonProcess;
 
 beforeAll(async () => {
   fleet = await world({ settings: { MUSTER_DRAIN_MS: 0 } });
-  fleet.note('isolated', ['process', 'hang', 'slow', 'fail', 'use']);
   await fleet.manager();
   http = await serving(await fleet.connect('api'));
   python = await startAgent('isolated.py', { api: http.api.url });

@@ -66,7 +66,6 @@ beforeAll(async () => {
   const workflows = [inTypeScript, slowInTypeScript, locksInTypeScript, queuedInTypeScript, heldInTypeScript];
   await w.join('ann', [...workflows, capability('echo').handle((input) => input)], { concurrency: 10 });
   http = await serving(w.client);
-  w.note('python', ['in_python', 'slow_python', 'locks_python', 'queued_python', 'held_python', 'library_python']);
   await startAgent('fan_out.py', { api: http.api.url });
 });
 afterAll(async () => {

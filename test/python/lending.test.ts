@@ -44,8 +44,6 @@ const completion = (output: unknown) => ({ status: 'completed', attempt: 1, outp
 
 beforeAll(async () => {
   fleet = await world({ settings: { MUSTER_DRAIN_MS: 0 } });
-  fleet.note('lender', ['page', 'gathers', 'blocks', 'streams', 'awaits', 'delegates', 'falls_back', 'gives_up']);
-  fleet.note('ann', ['manual', 'unlimited']);
   await fleet.manager();
   await fleet.client.limits.set('model', { concurrency: 1 });
   http = await serving(await fleet.connect('api'));
@@ -159,7 +157,6 @@ test('a subtask whose failure only another caller has read is not superseded', a
 });
 
 test('a handler that is cancelled or times out keeps its lock until it returns', async () => {
-  fleet.note('stubborn', ['persists', 'locks']);
   const python = await startAgent('stubborn.py', { api: http.api.url });
   const persist = (seconds: number) => fleet.client.submit('persists', { seconds }, { locks: ['db:orders'] });
   const submittedAt = Date.now();

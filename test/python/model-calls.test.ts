@@ -10,7 +10,6 @@ beforeAll(async () => {
   // No request is sent to this model.
   const model = { MUSTER_LLM_URL: 'http://127.0.0.1:1/v1/chat/completions', MUSTER_LLM_KEY: 'unused' };
   fleet = await world({ settings: { ...model, MUSTER_LLM_MODEL: 'house', MUSTER_LLM_PRICE: '3/5' } });
-  fleet.note('payer', ['pay']);
   await fleet.manager();
   http = await serving(fleet.client);
   await startAgent('payer.py', { api: http.api.url });

@@ -10,7 +10,6 @@ describeWithPostgres('an outage of PostgreSQL', () => {
   it('uses no attempt of a plain handler, which runs again only after it', async () => {
     const proxy = await TcpProxy.start(await postgresUrl());
     const w = await archiveWorld({ MUSTER_POSTGRES_URL: proxy.url });
-    w.note('py', ['read']);
     const api = await w.connect('api');
     const deferrals: string[] = [];
     api.instance.emitter.on((record) => void (record.event === 'task.put_off' && deferrals.push(record.task)));

@@ -33,9 +33,6 @@ test.each([
 test('the tests in clients/python/tests pass, and the quick start prints what it says', async () => {
   const settings = { MUSTER_BLOBS: pathToFileURL(aFolder()).href, MUSTER_MAX_VALUE: 4_000_000 };
   const fleet = await world({ settings });
-  fleet.note('pat', ['add', 'gather', 'count', 'delegate', 'store', 'echo', 'lookup', 'trace_of', 'relay_trace']);
-  fleet.note('reviewer', ['review']);
-  fleet.note('sam', ['plus']);
   await fleet.manager();
   const { api, stop } = await serving(fleet.client);
   try {
@@ -73,7 +70,6 @@ itUnless(IS_FULL_RUN ? undefined : 'only in npm run test:full')(
     await pip('install', '--target', 'from-git', `muster @ git+${url}#subdirectory=clients/python`);
 
     const fleet = await world();
-    fleet.note('greeter', ['greet']);
     const { AMQP_URL, REDIS_URL, MUSTER_PREFIX } = fleet.settings as Record<string, string>;
     const servers = { AMQP_URL: AMQP_URL!, REDIS_URL: REDIS_URL!, MUSTER_PREFIX: MUSTER_PREFIX!, MUSTER_API_PORT: '0' };
     const up = run(folder, [join(ROOT, 'bin/muster.cjs'), 'up'], servers);

@@ -16,7 +16,6 @@ let http: Caller;
 
 async function open(leaseMs: number, options?: Partial<ApiOptions>): Promise<void> {
   fleet = await world({ settings: { MUSTER_DRAIN_MS: 0 } });
-  for (const id of ['shop', 'shop--2']) fleet.note(id, ['pid', 'hold', 'hog', 'hang', 'crowd']);
   await fleet.manager();
   http = await serving(await fleet.connect('api', { MUSTER_LEASE_MS: leaseMs }), options);
 }

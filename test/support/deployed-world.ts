@@ -41,7 +41,6 @@ export class DeployedWorld {
     await this.logins.apply({
       agents: [{ id, capabilities: offers.map(({ name }) => name), subscriptions, schedules }],
     });
-    for (const name of subscriptions ?? []) this.admin.noteDurable(name);
     return this.admin.join(id, offers, options, this.logins.as(`agent.${id}`));
   }
 

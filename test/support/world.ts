@@ -1,7 +1,6 @@
 /**
  * A small installation on real servers under its own prefix, with clients, managers, and agents in this process or in
- * killable ones. It records every announced event. close() stops its processes, and schedules the removal of its keys
- * and queues.
+ * killable ones. It records every announced event. close() stops its processes, and removes its keys.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { join as joinPath } from 'node:path';
@@ -17,7 +16,6 @@ import { Instance } from '../../src/app/instance.js';
 import { taskQueue } from '../../src/base/bus/topology.js';
 import type { Config } from '../../src/base/process/config.js';
 import { keyPrefix, openRedis } from '../../src/base/redis/client.js';
-import { inboxName } from '../../src/core/queue/deliver/agent-queues.js';
 import { EPOCH } from '../../src/core/queue/task/keys.js';
 import type { RunSpec } from '../../src/core/tasks/contract.js';
 import type { AgentOptions } from '../../src/core/worker/agent-options.js';
@@ -85,9 +83,6 @@ export class World {
   readonly #clients = new Set<Client>();
   readonly #managers = new Set<Manager>();
   readonly #children = new Set<ChildProcess>();
-  /** Capabilities and inboxes that may have queues. */
-  readonly #names = new Set<string>();
-  readonly #durable = new Set<string>();
   /** Of APIs, by process. */
   readonly #urls = new Map<number, string>();
   readonly #random: WorldOptions['random'];
@@ -163,12 +158,7 @@ export class World {
     settings: Settings = {},
   ): Promise<RunningAgent> {
     const client = await this.connect(id, settings);
-    const definition = agent(id, offers, options);
-    this.note(
-      id,
-      definition.offers.map((offer) => offer.name),
-    );
-    const running = await definition.start(client);
+    const running = await agent(id, offers, options).start(client);
     this.#agents.add(running);
     return running;
   }
@@ -184,7 +174,6 @@ export class World {
 
   /** An agent in a separate process. The parameters of its tasks define their behaviour (TaskStep). */
   spawnAgent(id: string, { can = ['work'], options = {}, ...more }: SpawnOptions = {}): Promise<Spawned> {
-    this.note(id, can);
     return this.#spawn({ role: 'agent', id, can, options, ...more });
   }
 
@@ -298,11 +287,6 @@ export class World {
     return taskQueue(this.prefix, capability, priority);
   }
 
-  /** Registers a durable subscription's queue, which only its subscriber knows, for removal with the world. */
-  noteDurable(name: string): void {
-    this.#durable.add(`${this.prefix}.sub.${name}`);
-  }
-
   /**
    * Resets a world that tests share because its queues are expensive: stops everything except its managers and its own
    * client, and clears the events.
@@ -322,22 +306,16 @@ export class World {
     const { bus } = this.client.instance.ports;
     await Promise.all([...this.#clients].map((client) => (client === this.#client ? undefined : client.close())));
     const { prefix, redis } = this;
-    const isBrokerShared = this.amqpUrl === process.env.MUSTER_TEST_AMQP_URL;
     // If the slot of a cluster has moved, the first command fails and makes the connection follow it.
     const read = () => namesWithQueues(redis, prefix);
-    const stored = await read().catch((error) => (/^MOVED/.test(error.message) ? read() : Promise.reject(error)));
-    const names = [...this.#names, ...stored];
-    const queues = [...queuesOf(prefix, names), ...this.#durable];
-    if (!isBrokerShared) await Promise.all(queues.map((queue) => bus.removeQueue(queue)));
+    const names = await read().catch((error) => (/^MOVED/.test(error.message) ? read() : Promise.reject(error)));
+    // The worker's own broker is emptied after the file.
+    if (this.amqpUrl !== process.env.MUSTER_TEST_AMQP_URL)
+      await Promise.all(queuesOf(prefix, names).map((queue) => bus.removeQueue(queue)));
     await this.client.close();
     await this.#amqp?.close();
     await deleteKeys(redis, `${this.keyPrefix}:`);
     redis.disconnect();
-  }
-
-  /** Registers the queues of an independently started member for removal with the world. */
-  note(id: string, capabilities: readonly string[]): void {
-    for (const name of [inboxName(id), ...capabilities]) this.#names.add(name);
   }
 
   #hear(record: EventRecord): void {

@@ -39,7 +39,6 @@ const plan = (steps: object): string => JSON.stringify({ explanation: 'A plan.',
       });
       await w.manager();
       await w.join('worker', [worker]);
-      w.note('planner', ['plan-and-run']);
       const task = await w.client.submit('plan-and-run', { request: 'ship' });
       for (const key of ['approve plan #1', 'approve plan #2'])
         await eventually(() => w.client.approve(task, { key }), Boolean, { withinMs: 90_000 });

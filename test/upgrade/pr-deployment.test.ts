@@ -19,7 +19,6 @@ const earlier = sourcesOf('566a41e1');
     const w = await world({ settings: { WORKSPACE_DIR: await aDirectory() } });
     const joins = (id: string) => w.join(id, referenceAgents.get(id)!.definition.offers);
     const file = (name: string) => join(earlier!, name);
-    w.note('old', ['pr-deployment']);
     const program = [
       '-r',
       file('test/support/register.cjs'),

@@ -214,7 +214,6 @@ class Recorder {
   async #subscription(): Promise<void> {
     const { client } = this.#w;
     const { bus } = client.instance.ports;
-    this.#w.noteDurable('ci');
     const declare = bus.declare.bind(bus);
     bus.declare = (part) => {
       this.#subscribed.push(part);

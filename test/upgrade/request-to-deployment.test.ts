@@ -19,7 +19,6 @@ const earlier = sourcesOf('86961799');
     const w = await world({ settings: { MUSTER_ISOLATION: 'none', WORKSPACE_DIR: await aDirectory() } });
     const joins = (id: string) => w.join(id, referenceAgents.get(id)!.definition.offers);
     const file = (name: string) => join(earlier!, name);
-    w.note('old', ['pr-deployment', 'request-to-deployment']);
     const old = spawn(
       process.execPath,
       ['-r', file('test/support/register.cjs'), file('src/cli/reference-agent.ts'), 'orchestrator', 'old'],

@@ -150,9 +150,6 @@ async function restorePostgres(w: World, statements: readonly string[]): Promise
 /** Uses a temporary exchange for each queue, so that a message keeps its routing key and reaches no other queue. */
 async function restoreBroker(w: World, { topology, messages }: Snapshot): Promise<void> {
   for (const part of topology) await w.client.instance.ports.bus.declare(part);
-  const durable = `${w.prefix}.sub.`;
-  for (const { name } of topology.flatMap(({ queues }) => queues))
-    if (name.startsWith(durable)) w.noteDurable(name.slice(durable.length));
   const channel = await (await w.amqp()).createConfirmChannel();
   for (const [i, queue] of [...new Set(messages.map((message) => message.queue))].entries()) {
     const into = `${w.prefix}.restore.${i}`;

@@ -153,7 +153,6 @@ describe.each(RELEASES)('the data of release %s', (release) => {
 
   it('delivers the events that arrived while subscribers were down', async () => {
     const heard: TopicEvent[] = [];
-    w.noteDurable('ci');
     const subscribed = await w.client.subscribe('build.*', (event) => void heard.push(event), { durable: 'ci' });
     await eventually(
       () => heard,

@@ -109,7 +109,6 @@ it('detects an unresponsive store, and reports its recovery', async () => {
 it("serves an agent's probes next to its metrics, on the configured host", async () => {
   const own = await freePort();
   const settings = { ...w.settings, MUSTER_METRICS_PORT: own, MUSTER_METRICS_HOST: '0.0.0.0' };
-  w.note('probed', ['echo']);
   const running = await agent(
     'probed',
     capability('echo').handle((input) => input),

@@ -39,7 +39,6 @@ it('repeats no model call, approval or task across a failure and a new plan', as
       return null;
     });
     await w.join('deployer', [deploy]);
-    w.note('planner', ['plan-and-run']);
     const task = await w.client.submit('plan-and-run', { request: 'deploy' });
     start();
     for (const key of ['approve plan #1', 'approve plan #2'])

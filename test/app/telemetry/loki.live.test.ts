@@ -66,7 +66,6 @@ it("receives a fleet's logs under four labels, with the task's trace id in the l
       MUSTER_ENV: 'test',
       MUSTER_LOG_LEVEL: 'debug',
     };
-    w.note('talker', ['talk']);
     const manager = await serve({ settings });
     const talk = capability('talk').handle((_, context) => {
       context.log.warn('what the handler says', { password: 'hunter2' });

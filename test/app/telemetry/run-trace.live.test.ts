@@ -135,7 +135,6 @@ it('of a standalone task names the run that the store assigned', async () => {
 it("of a published task has a span for each attempt of a bus-only agent, in the publisher's trace", async () => {
   const { bus, clock } = w.client.instance.ports;
   await w.manager();
-  w.note('bob', ['mail']);
   const bob = await startAmqpAgent({
     bus,
     clock,

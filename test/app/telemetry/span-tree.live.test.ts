@@ -89,7 +89,6 @@ const CASES = IS_FULL_RUN ? ALL : ALL.filter(([host, path]) => host === 'none' &
 it.each(CASES)('is the same through every entrance: host %s, %s', async (host, path) => {
   const collector = await JaegerCollector.start();
   const w = await World.open({ settings: PATHS[path]!.settings });
-  w.note('shop', ['order', 'pack', 'charge', 'ship']);
   const { child, shipped } = startScenario(host, PATHS[path]!, w, collector);
   const exited = once(child, 'exit');
   try {

@@ -127,7 +127,6 @@ it("sends spans with LangSmith's documented settings", async () => {
     process.env[name!] = value!.replace(/^https:\/\/[^/]+/, collector.url);
   expect(process.env.OTEL_EXPORTER_OTLP_ENDPOINT).toBe(`${collector.url}/otel`);
   const greet = workflow('greet', (_, flow) => flow.step('say hello', () => 'hello'));
-  w.note('greeter', ['greet']);
   const settings = { ...w.settings, MUSTER_TRACES: 'otlp' };
   const running = await agent('greeter', greet).start({ settings, signals: false });
   await w.client.result(await w.client.submit(greet, {})).finally(() => running.stop());
@@ -143,7 +142,6 @@ it("sends spans with LangSmith's documented settings", async () => {
 
 it('copies of an agent share the service of their name', async () => {
   for (const id of ['calc-a1', 'calc-b2']) {
-    w.note(id, ['double']);
     const settings = { ...w.settings, MUSTER_TRACES: 'otlp' };
     const running = await agent(id, double, { name: 'calc' }).start({ settings, signals: false });
     await w.client.result(await w.client.submit('double', 1)).finally(() => running.stop());

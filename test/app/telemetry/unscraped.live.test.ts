@@ -71,7 +71,6 @@ it('counts the join of an HTTP agent once', async () => {
   const client = await w.connect();
   const exposed = await metricsOf(client.instance);
   const http = await serving(client);
-  w.note('visitor', ['visit']);
   const body = { agent_id: 'visitor', agent_name: 'Visitor', capabilities: [{ name: 'visit' }] };
   expect((await http.ask('POST /register', { body })).status).toBeLessThan(300);
   await eventually(scrape, (texts) => texts.every((text) => text.includes('agent="visitor"')));

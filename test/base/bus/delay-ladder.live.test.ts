@@ -10,7 +10,6 @@ import { testLadder } from './delay-ladder.suite.js';
 testLadder('RabbitMQ', async () => {
   // No manager, because it would declare a queue for parked messages.
   const w = await world();
-  w.note('nobody', ['work']);
   return { bus: w.client.instance.ports.bus, prefix: w.prefix, close: () => w.close() };
 });
 

@@ -11,7 +11,6 @@ afterAll(() => w.close());
 it('routes an event by its second name', async () => {
   const seen: unknown[] = [];
   await w.client.subscribe('task.created', (event) => void seen.push(event));
-  w.note('ann', ['review']);
   const { id } = await w.client.submit('review', { pr: 1 });
   expect(await eventually(async () => seen[0], Boolean)).toMatchObject({ task_id: id, parameters: { pr: 1 } });
 });

@@ -7,7 +7,6 @@ jest.setTimeout(60_000);
 
 async function open(settings: Settings): Promise<DecisionWorld> {
   const w = await world({ settings });
-  w.note('ann', ['refund', 'spend']);
   return { client: w.client, join: (offers) => w.join('ann', offers), close: () => w.close() };
 }
 

@@ -70,12 +70,13 @@ it('follows the health status that an agent reports', async () => {
   expect(await w.client.request('greet', 'greet')).toBe('hello from ann');
 });
 
-it('handles redirects, refused connections and metadata addresses, and leaves agents without an endpoint unknown', async () => {
+it('handles redirects, refused connections and forbidden addresses, and leaves agents without an endpoint unknown', async () => {
   const nothing = capability('nothing').handle(() => null);
   const { url } = await asked(() => 302);
   await w.join('moved', nothing, { baseUrl: url });
   await w.join('shut', nothing, { baseUrl: 'http://127.0.0.1:9' });
-  await w.join('sly', nothing, { baseUrl: 'http://169.254.169.254/latest' });
+  // The same rule refuses metadata addresses. If it failed, TCP could still not connect to this one.
+  await w.join('sly', nothing, { baseUrl: 'http://224.0.0.1/' });
   await w.join('plain', nothing);
   await w.until('agent.health', { agent: 'moved', health: 'unhealthy' });
   await w.until('agent.health', { agent: 'moved', error: 'it responded with status 302' });

@@ -162,7 +162,6 @@ it('performs every read and every administrative operation above maxmemory', asy
     (count) => count === 2,
   );
   await addAnswered(w.client.instance.ports.conversations, named('one'), 't1');
-  w.noteDurable('one');
   await (await w.client.subscribe(['user.*', 'old.*'], () => undefined, { durable: 'one' })).cancel();
   await fill();
 

@@ -15,7 +15,6 @@ const opened = {
   },
   'on RabbitMQ': async () => {
     const w = await world();
-    w.note('gone', []);
     return { bus: w.client.instance.ports.bus, prefix: w.prefix, close: () => w.close() };
   },
 };

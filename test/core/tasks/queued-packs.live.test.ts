@@ -14,7 +14,6 @@ let w: World;
 const bus = () => w.client.instance.ports.bus;
 beforeAll(async () => {
   w = await world({ settings: { MUSTER_QUEUE_IDLE_MS: 1000 } });
-  w.note('http', ['work', 'unoffered']);
 });
 afterEach(() => w.endMembers());
 afterAll(() => w.close());

@@ -42,7 +42,6 @@ beforeAll(async () => {
   blobs = mkdtempSync(join(tmpdir(), 'muster-replies-'));
   world = await DeployedWorld.open({ settings: { MUSTER_BLOBS: pathToFileURL(blobs).href } });
   await world.join('ann', [echo]);
-  world.admin.note('nobody', ['unoffered']);
   operator = await world.connect('operator');
   shop = await ReplyPublisher.open(world, 'shop');
   rival = await ReplyPublisher.open(world, 'shop-2');
@@ -184,7 +183,6 @@ describe('the reply', () => {
     const http = await serving(await world.connect('manager'));
     try {
       const agent = new HttpAgent(http.api.url, 'web');
-      world.admin.note('web', ['fetch']);
       await agent.register(['fetch']);
       await shop.publish('over-http', { capability: 'fetch' });
       await agent.say('complete', await agent.one(), { output: 3 });

@@ -32,7 +32,6 @@ const publish = (messageId: string, body: string) => application.sendToQueue(que
 
 beforeAll(async () => {
   w = await DeployedWorld.open();
-  w.admin.note('manager', ['muster-trigger']);
   queue = `invoices.${w.admin.prefix}`;
   await w.logins.apply({ users: [{ name: 'manager', role: 'manager', queues: [queue] }] });
   const book = capability('book').handle((input) => {

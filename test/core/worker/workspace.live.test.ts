@@ -27,7 +27,6 @@ it.each([
   };
   try {
     await w.manager();
-    w.note('editor', ['edit']);
     const killed = once(start('first'), 'exit');
     const task = await w.client.submit('edit', { bytes });
     if (outcome !== lost) {

@@ -11,7 +11,6 @@ it('starts no second remote task, charges once, and cancels the task that was ca
   const w = await world({ settings: { MUSTER_LEASE_MS: 4000 } });
   try {
     await w.manager();
-    w.note('first', ['translate', 'translate-cleanup']);
     const environment = Object.fromEntries(Object.entries(w.settings).map(([name, value]) => [name, String(value)]));
     const words = ['agent', 'remote', partner.url, '--as', 'translate', '--id', 'first', '--price', 'usd=1'];
     const first = run(aFolder(), [`${root}/bin/muster.cjs`, ...words], environment);

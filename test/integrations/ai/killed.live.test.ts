@@ -75,7 +75,6 @@ function testKilled(folder: string, how: string): void {
       const given = JSON.stringify({ settings: w.settings, baseURL: server.url, toolLog, how });
       const start = (): ChildProcess =>
         fork(join(folder, 'test/integrations/ai/loop-agent.mjs'), [given], { execArgv: [] });
-      w.note('helpdesk', ['support']);
       const task = await w.client.submit('support', {});
       const steps = [
         'model 1',
@@ -125,7 +124,6 @@ describeUnless(!isInstalled && 'no package registry is reachable')('version 7 of
     w = await world();
     try {
       await w.manager();
-      w.note('helpdesk', ['support']);
       const page = readFileSync(join(root, 'docs/integrations/ai-sdk.md'), 'utf8');
       const [file, output] = [...page.matchAll(/<!-- (?:file|output): .* -->\n```.*\n([\s\S]*?)```/g)].filter(
         ([block]) => block.includes(`examples/${name}.mjs -->`),

@@ -56,7 +56,7 @@ describeWithModel('the chat template with a real model', () => {
 
   async function startAgent(): Promise<void> {
     agent = start(project, 'npm run start:agent', w.settings);
-    w.note(await agent.printed(/helpdesk-\S+(?= offers)/), ['support', 'shipping']);
+    await agent.printed(/helpdesk-\S+(?= offers)/);
   }
 
   const photograph = (page: Page, name: string) =>

@@ -18,7 +18,6 @@ describeWithModel('a real model', () => {
     const kill = async (): Promise<unknown> => child.kill('SIGKILL') && once(child, 'exit');
     try {
       await w.manager();
-      w.note('helpdesk', ['support']);
       const { id } = await w.client.submit('support', { messages: REFUND, prompt: LONG_ANSWER });
       await untilText(w.client, id);
       await kill();

@@ -21,7 +21,6 @@ it('buys and charges each answer of an escalation once, and then deletes its rec
   };
   try {
     await w.manager();
-    w.note('critic', ['rate']);
     const task = await w.client.submit('rate', {}, { budget: { usd: 1 } });
     const progress = [];
     // Each later agent first repeats the charge of the small model.

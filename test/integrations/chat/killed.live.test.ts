@@ -20,7 +20,6 @@ async function check(settings: Settings): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), 'muster-chat-'));
   const log = join(folder, 'effects');
   writeFileSync(log, '');
-  w.note('desk', ['support', 'billing']);
   await w.manager();
   let version = 1;
   let child: ChildProcess | undefined;

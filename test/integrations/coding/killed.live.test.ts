@@ -29,7 +29,6 @@ afterAll(() => w.close());
 async function startWorker(options: object, isMoved = false): Promise<void> {
   const folder = await aDirectory();
   writeFileSync(join(folder, 'coder.yaml'), JSON.stringify(options));
-  w.note('feature-dev', ['implement', 'apply-change', 'diagnose-changes']);
   const program = ['-r', join(ROOT, 'test/support/register.cjs'), join(ROOT, 'src/interfaces/cli/reference-agent.ts')];
   const start = (count: number): void => {
     const own = {

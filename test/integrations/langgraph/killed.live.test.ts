@@ -27,7 +27,6 @@ function testKilled(more: () => Promise<Settings>, { withKill = false } = {}): v
       execArgv: ['-r', join(__dirname, '../../support/register.cjs')],
     });
     children.push(child);
-    w.note(id, ['investigate']);
     const ready = new Promise<void>((resolve, reject) => {
       child.once('exit', () => reject(new Error(`${id} ended while starting`)));
       child.on('message', (message) => {

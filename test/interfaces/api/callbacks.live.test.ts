@@ -352,7 +352,7 @@ describe('addresses', () => {
   });
 
   it('is rejected with 422 when it is requested', async () => {
-    const body = { target: 'ann', action: 'mill', callback_url: 'http://169.254.169.254/' };
+    const body = { target: 'ann', action: 'mill', callback_url: 'http://224.0.0.1/' };
     const { status, body: problem } = await http.ask('POST /api/v1/requests', { body });
     expect([status, problem.code]).toEqual([422, 'INVALID_INPUT']);
   });

@@ -189,7 +189,6 @@ describe('every operation', () => {
     await call('acknowledgeEvents', { path, body: { receipts: [receipt] } });
     await call('failEvent', { path, body: { receipt, attempt: 1, error: { code: 'DOWN', message: 'It is down' } } });
     const audit = { name: 'audit' };
-    fleet.noteDurable(audit.name);
     const auditing = await fleet.client.subscribe(['user.*', 'old.*'], () => undefined, { durable: audit.name });
     expect((await call('deleteSubscription', { path: audit, body: {} })).body.code).toBe('SUBSCRIPTION_IN_USE');
     await auditing.cancel();
@@ -453,7 +452,6 @@ describe('every operation', () => {
       capabilities: [{ name: 'weave', parameters: { of: 'str' } }],
       tags: ['http'],
     };
-    fleet.note('foreign', ['weave']);
     const { body: record } = await call('registerAgent', { body: card });
     expect(record).toMatchObject({ agent_id: 'foreign', kind: 'http', status: 'active' });
     expect((await call('beatAgent', { path: { agent_id: 'foreign' } })).body.next_within_ms).toBe(30_000);
@@ -480,7 +478,6 @@ describe('every operation', () => {
 
   it('an HTTP agent', async () => {
     const path = { agent_id: 'weaver' };
-    fleet.note('weaver', ['weave']);
     const weave = { agent_id: 'weaver', agent_name: 'Weaver', capabilities: [{ name: 'weave' }], capacity: 9 };
     expect((await call('registerAgent', { body: weave })).body).toMatchObject({ kind: 'http' });
     const { body: first } = await call('submitRun', {
@@ -814,7 +811,6 @@ describe('every operation', () => {
     const spec = { ...path, when: GITHUB, task: { capability: 'mill', labels: { text: '${event.text}' } } };
     const deliver = async (...signed: Parameters<typeof fromGitHub>) =>
       (await call('receiveWebhook', { path, ...(await fromGitHub(...signed)) })).status;
-    fleet.note('manager', ['muster-trigger']);
     await call('setTrigger', { path, body: spec });
     expect((await call('testTrigger', { path, body: { event: {} } })).body.action).toBe('start');
     expect([await deliver({}), await deliver({})]).toEqual([202, 200]);
@@ -828,7 +824,6 @@ describe('every operation', () => {
   it('notifications', async () => {
     const path = { name: 'ops' };
     const body = { ...path, on: ['breaker.opened'], url_env: 'MUSTER_SECRET_UNSET', filters: { capabilities: ['no'] } };
-    fleet.note('manager', ['muster-notify']);
     expect((await call('setNotificationRule', { path, body })).body).toMatchObject(body);
     expect((await call('listNotificationRules')).body.items).toMatchObject([path]);
     expect((await call('testNotificationRule', { path })).body.problem).toMatch(/MUSTER_SECRET_UNSET is not set/);
@@ -1266,7 +1261,6 @@ describe('every error', () => {
     opened.push({ stop: async () => rmSync(folder, { recursive: true }) });
     const { url } = await another({ MUSTER_BLOBS: pathToFileURL(folder).href, MUSTER_MAX_ARTIFACT: 1024 });
     const card = { agent_id: 'printer', agent_name: 'Printer', capabilities: [{ name: 'print' }] };
-    fleet.note('printer', ['print']);
     await call('registerAgent', { body: card });
     await call('submitTask', { body: { capability: 'print' } });
     const claim = { path: { agent_id: 'printer' }, body: { holding: [], wait_seconds: 30 } };
@@ -1374,7 +1368,6 @@ describe('every error', () => {
 
   it('handoffs that have ended, are for another agent, or are too many', async () => {
     const { url } = main.api;
-    fleet.note('carrier', ['carry']);
     const path = { agent_id: 'carrier' };
     const capabilities = [{ name: 'carry' }];
     await call('registerAgent', { body: { ...path, agent_name: 'Carrier', capabilities } });
@@ -1509,7 +1502,6 @@ describe('every error', () => {
 
   it('an agent whose queues were deleted has them redeclared, and receives its tasks', async () => {
     const path = { agent_id: 'bereft' };
-    fleet.note('bereft', ['knit']);
     await call('registerAgent', {
       body: { agent_id: 'bereft', agent_name: 'Bereft', capabilities: [{ name: 'knit' }] },
     });
@@ -1540,7 +1532,6 @@ describe('every error', () => {
 
   it('an agent that polls again before its previous poll returns', async () => {
     const path = { agent_id: 'hasty' };
-    fleet.note('hasty', ['hurry']);
     await call('registerAgent', {
       body: { agent_id: 'hasty', agent_name: 'Hasty', capabilities: [{ name: 'hurry' }] },
     });

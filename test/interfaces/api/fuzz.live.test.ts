@@ -33,12 +33,6 @@ beforeAll(async () => {
   http = await serving(fleet.client);
 });
 afterAll(async () => {
-  // Anything that the fuzzer registered is removed with the test environment.
-  for (const agent of await fleet.client.instance.ports.agents.all())
-    fleet.note(
-      agent.agent_id,
-      agent.capabilities.map(({ name }) => name),
-    );
   await http.stop();
   await fleet.close();
 });

@@ -23,7 +23,6 @@ let http: Caller;
 const folder = mkdtempSync(join(tmpdir(), 'muster-page-'));
 beforeAll(async () => {
   fleet = await world();
-  fleet.note('shell', ['count']);
   await fleet.manager();
   http = await serving(fleet.client);
   const any = { input: z.record(z.string(), z.unknown()), output: z.unknown() };

@@ -14,7 +14,6 @@ afterAll(() => w.close());
 const inspect = (queue: string) => w.client.instance.ports.bus.inspect(queue);
 
 it('declares the queues of the named capabilities, and is idempotent', async () => {
-  w.note('nobody', ['build', 'test']);
   const queue = taskQueue(w.prefix, 'build', 0);
   expect(await inspect(queue)).toBeUndefined();
   for (let i = 0; i < 2; i++) {
@@ -31,7 +30,6 @@ it('declares the queues of the named capabilities, and is idempotent', async () 
 });
 
 it('fails on a conflicting declaration, and changes nothing', async () => {
-  w.note('nobody', ['odd']);
   const queue = taskQueue(w.prefix, 'odd', 2);
   const channel = await (await w.amqp()).createChannel();
   await channel.assertQueue(queue, { durable: true });

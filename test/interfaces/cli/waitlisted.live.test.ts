@@ -8,7 +8,6 @@ import { environmentOf, muster } from './terminal.js';
 it('names the commands that find and cancel a waitlisted task by its id', async () => {
   const w = await world();
   try {
-    w.note('ann', ['job']);
     await w.client.instance.ports.tasks.setCap('capability:job', 1);
     await w.client.submit('job', {}, { delayMs: 3_600_000 });
     await w.manager();

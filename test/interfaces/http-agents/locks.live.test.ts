@@ -15,8 +15,6 @@ beforeEach(async () => {
   w = await world();
   http = await serving(w.client);
   [ann, bob] = [new HttpAgent(http.api.url, 'ann'), new HttpAgent(http.api.url, 'bob')];
-  w.note('ann', ['deploy']);
-  w.note('bob', ['deploy']);
 });
 afterEach(async () => {
   await http.stop();

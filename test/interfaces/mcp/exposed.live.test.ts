@@ -78,7 +78,6 @@ const BACKENDS = {
   },
   async servers() {
     const fleet = await world({ settings });
-    fleet.note('worker', [...OFFERS.map(({ name }) => name), 'seasonal', 'count-words']);
     await fleet.manager();
     return { client: fleet.client, close: () => fleet.close() };
   },

@@ -23,7 +23,6 @@ beforeEach(async () => {
 afterEach(() => w.close());
 
 const environment = (agent: string): Record<string, string> => {
-  w.note(agent, ['review']);
   const { AMQP_URL, REDIS_URL, MUSTER_PREFIX } = environmentOf(w) as Record<string, string>;
   return {
     PATH: process.env.PATH!,

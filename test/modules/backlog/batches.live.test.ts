@@ -12,7 +12,6 @@ beforeAll(async () => {
   // Partitions have no common order within a millisecond.
   w = await DeployedWorld.open({ settings: { MUSTER_PARTITIONS: 1 } });
   operator = await w.connect('operator');
-  w.admin.note('nobody', ['burst', 'twice', 'once', 'stale', 'elsewhere']);
 });
 afterAll(() => w.close());
 

@@ -17,7 +17,6 @@ let operator: Client;
 beforeAll(async () => {
   w = await DeployedWorld.open({ settings: await postgresSettings() });
   operator = await w.connect('operator');
-  w.admin.note('nobody', ['old', 'between', 'lost', 'typo', 'shared']);
 });
 afterAll(() => w.close());
 

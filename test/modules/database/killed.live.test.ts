@@ -132,7 +132,6 @@ describeWithPostgres('a killed process', () => {
 
   test.each(WHEN)('an agent that dies %s the commit of a step leaves one write', async (when) => {
     const { w } = app;
-    w.note('victim', ['enter']);
     await w.manager();
     const task = await w.client.submit('enter', `step ${when}`);
     const pid = await kill('agent', when);
@@ -147,7 +146,6 @@ describeWithPostgres('a killed process', () => {
 
   test.each(WHEN)('a Python agent that dies %s the commit of a step leaves one write', async (when) => {
     const { w } = app;
-    w.note('shop', ['book', 'decline', 'delegate']);
     await w.manager();
     const http = await serving(await w.connect('api'));
     const options = (env = {}) => ({ api: http.api.url, env: { SHOP_URL: app.url, MUSTER_PREFIX: w.prefix, ...env } });

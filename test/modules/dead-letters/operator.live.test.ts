@@ -154,7 +154,6 @@ describe('dlq import', () => {
   });
 
   it('loses no message for a capability that has no dead-letter queue yet', async () => {
-    w.admin.note('nobody', ['moved']);
     const lines = Array.from({ length: 40 }, (_, n) => ({
       letter: aLetter(`moved-${n}:1`, { task: `moved-${n}`, death: 1, capability: 'moved' }),
       encoding: 'utf8',

@@ -26,7 +26,6 @@ describe.each(sampleOf(Object.entries(RECEIVERS)))('a receiver in %s', (_, open)
     // The failures of these tests would open the breaker of `request`.
     deployed = await DeployedWorld.open({ settings: { MUSTER_BREAKER_VOLUME: 10_000 } });
     w = deployed.admin;
-    for (const name of ['parallel', 'ordered']) w.noteDurable(name);
     client = await deployed.connect();
     receiver = await open(deployed);
     stop = await receiver.start();

@@ -68,7 +68,6 @@ async function python({ admin: w, logins }: DeployedWorld): Promise<Receiver> {
   const http = await serving(await w.connect('api', logins.as('manager')));
   const network = await TcpProxy.start(http.api.url);
   const processes: Awaited<ReturnType<typeof startAgent>>[] = [];
-  w.note('receiver', ['request', 'broadcast']);
   async function start() {
     const process = await startAgent('receiver.py', { api: network.url.replace(/\/$/, '') });
     processes.push(process);

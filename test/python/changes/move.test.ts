@@ -29,7 +29,6 @@ it('moves the work that the file of the target fits, and says why no agent can c
   try {
     const cwd = aFolder();
     const deploy = async (release: string, parameters: string): Promise<void> => {
-      w.note(`shop-${release}`, ['order']);
       writeFileSync(join(cwd, `${release}.py`), shop(release, parameters));
       await (await spawnPython([`${release}.py`], { cwd, api: api.url })).printed('is running');
     };

@@ -60,7 +60,6 @@ export class Stage {
       ],
       { concurrency: 50 },
     );
-    w.note('interpreter', ['program', 'handler', 'plain', 'threads']);
     const stage = new Stage(language, w, [
       await serving(await w.connect('one')),
       await serving(await w.connect('two')),

@@ -7,7 +7,6 @@ import { killPythons, ROOT, runPython } from '../support.js';
 
 test('generated values are the same in the first run, in a replay, in once() and in undo', async () => {
   const fleet = await world();
-  fleet.note('round-trip', ['through_steps', 'through_once']);
   await fleet.manager();
   const { api, stop } = await serving(fleet.client);
   try {

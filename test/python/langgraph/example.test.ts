@@ -18,8 +18,6 @@ test('a graph asks a TypeScript agent, waits for approval, and survives a restar
 
   const fleet = await world();
   const { client } = fleet;
-  fleet.note('publisher', ['publish']);
-  fleet.note('post-reviewer', ['review-post']);
   await fleet.manager();
   const { api, stop } = await serving(client);
   const { AMQP_URL, REDIS_URL, MUSTER_PREFIX } = fleet.settings as Record<string, string>;

@@ -50,11 +50,6 @@ export class Stage {
   async start(env: Record<string, string> = {}): Promise<PythonProcess> {
     const agent = await startAgent('graphs.py', { api: this.http.api.url, env: { MODEL_URL: this.model.url, ...env } });
     this.agents.push(agent);
-    const { capabilities } = (await this.http.ask('GET /agents/grapher')).body as { capabilities: { name: string }[] };
-    this.world.note(
-      'grapher',
-      capabilities.map(({ name }) => name),
-    );
     return agent;
   }
 

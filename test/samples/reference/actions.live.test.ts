@@ -37,10 +37,6 @@ beforeAll(async () => {
   const offersOf = (id: string) => referenceAgents.get(id)!.definition.offers;
   for (const pool of ['code-review', 'cicd', 'documentation', 'orchestrator'])
     await w.join(podOf(pool), offersOf(pool), { pool });
-  w.note(
-    podOf('infrastructure'),
-    offersOf('infrastructure').map(({ name }) => name),
-  );
   const program = ['-r', join(ROOT, 'test/support/register.cjs'), join(ROOT, 'src/interfaces/cli/reference-agent.ts')];
   infrastructure = spawn(process.execPath, [...program, 'infrastructure', podOf('infrastructure')], {
     env: { ...process.env, ...environmentOf(w) },

@@ -38,9 +38,7 @@ function start(kind: string, ...id: string[]): void {
 
 it('are all registered, with the same capabilities', async () => {
   const ids = ['code-review-a', 'code-review-b'];
-  w.note('code-review', ['code-review']);
   for (const id of ids) {
-    w.note(id, ['code-review']);
     start('code-review', id);
   }
   start('code-review');

@@ -13,8 +13,6 @@ it('writes all parts concurrently, and a table of contents', async () => {
     await w.manager();
     await w.join('orchestrator', referenceAgents.get('orchestrator')!.definition.offers);
     const writer = referenceAgents.get('documentation')!.definition;
-    const names = writer.offers.map(({ name }) => name);
-    w.note(writer.id, names);
     let [begun, allBegun] = [0, (): void => undefined];
     const all = new Promise<void>((resolve) => {
       allBegun = resolve;

@@ -42,7 +42,6 @@ const joins = (id: string) => w.join(id, referenceAgents.get(id)!.definition.off
 
 /** An orchestrator in a process of its own. */
 async function spawned(id: string): Promise<ChildProcess> {
-  w.note(id, ['pr-deployment']);
   const program = ['-r', join(ROOT, 'test/support/register.cjs'), join(ROOT, 'src/interfaces/cli/reference-agent.ts')];
   const child = spawn(process.execPath, [...program, 'orchestrator', id], {
     env: { ...process.env, ...environmentOf(w) },

@@ -24,8 +24,6 @@ describeWithPostgres('the instrumentation of an application', () => {
     let spans: HostSpan[];
     beforeAll(async () => {
       [app, collector] = await Promise.all([application(), JaegerCollector.start()]);
-      app.w.note('shop', ['pack', 'order']);
-      app.w.noteDurable('ledger');
       const settings = { ...app.w.settings, MUSTER_TRACES: 'otlp', MUSTER_POSTGRES_URL: app.url };
       const env: Record<string, string> = host === 'sentry' ? { SENTRY_TRACES_SAMPLE_RATE: '1' } : {};
       const input = { settings, database: app.url, secret: SECRET };
@@ -88,8 +86,6 @@ describeWithPostgres('the instrumentation of an application', () => {
     });
 
     it("receives only the application's own span and statements", async () => {
-      app.w.note('shop', ['pack', 'order']);
-      app.w.noteDurable('ledger');
       const settings = { ...app.w.settings, MUSTER_POSTGRES_URL: app.url };
       await run('shop.ts', { settings, database: app.url, secret: SECRET });
       const spans = sentrySpans(collector);

@@ -22,7 +22,6 @@ beforeAll(async () => {
   fleet = await world({ settings: { MUSTER_BLOBS, MUSTER_MAX_ARTIFACT: LIMIT } });
   http = await serving(fleet.client);
   uploader = new HttpAgent(http.api.url, 'curl');
-  fleet.note('curl', ['render']);
   await uploader.register(['render'], { max_concurrency: 10 });
 });
 afterAll(async () => {

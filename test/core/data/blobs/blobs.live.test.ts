@@ -159,7 +159,6 @@ describe('deletion', () => {
     await withManager();
     const { client } = fleet;
     const { ports, blobs } = client.instance;
-    fleet.note('ann', ['burn']);
     const parent = capability('parent').handle(async (_, context) => (await context.client.submit('burn', {})).id);
     await fleet.join('ann', parent);
     const { id } = await client.submit('parent', {});

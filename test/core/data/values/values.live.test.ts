@@ -52,7 +52,6 @@ it('passes a 50 MB input, step result and result, and Redis grows by less than 1
 it('passes large values over HTTP and to the CLI, and lists only their size', async () => {
   const http = await serving(w.client);
   try {
-    w.note('ann', ['echo']);
     const ann = new HttpAgent(http.api.url, 'ann');
     await ann.register(['echo']);
     const tasks = [

@@ -54,7 +54,6 @@ it('subscribers receive built-in events with their data', async () => {
 });
 
 it('a durable subscription buffers events while disconnected, and redelivers after a handler failure', async () => {
-  w.noteDurable('archive');
   const first = await w.client.subscribe('order.*', () => {}, { durable: 'archive' });
   await first.cancel();
   for (let n = 1; n <= 50; n++) await w.client.publish('order.placed', { n });

@@ -16,7 +16,6 @@ const run = (...words: string[]) => muster(words, environmentOf(w));
 const read = async (...words: string[]) => (await json(words, environmentOf(w))).document;
 
 it('shows a backlog without a subscriber, removes a pattern, and deletes the subscription only with --force', async () => {
-  w.noteDurable('audit');
   const subscription = await w.client.subscribe(['user.*', 'old.*'], () => undefined, { durable: 'audit' });
   expect((await run('subscription', 'delete', 'audit')).err).toContain('a subscriber is running');
   await subscription.cancel();
@@ -39,7 +38,6 @@ it('shows a backlog without a subscriber, removes a pattern, and deletes the sub
 });
 
 it('shows the failure that blocks an ordered subscription', async () => {
-  w.noteDurable('ledger');
   const fail = (): never => {
     throw Object.assign(new Error('the database is down'), { retryAfterMs: 600_000 });
   };
@@ -58,7 +56,6 @@ it('shows the failure that blocks an ordered subscription', async () => {
 });
 
 it('replays the events that the broker has dead-lettered for an earlier version, with the command of `status`', async () => {
-  w.noteDurable('billing');
   const heard: TopicEvent[] = [];
   const subscribe = () => w.client.subscribe('order.*', (event) => void heard.push(event), { durable: 'billing' });
   await (await subscribe()).cancel();

@@ -102,7 +102,6 @@ describe.each(KINDS)('agents that work %s', (_, join, shape) => {
       let begin = 0;
       const timing: Timing = { now: () => performance.now() - begin, sleep: (ms) => delay(ms) };
       for (const worker of scenario.workers) {
-        w.note(worker.id, worker.capabilities);
         stops.push(await join(w, worker, play, timing));
         play.joined(worker, 0);
       }

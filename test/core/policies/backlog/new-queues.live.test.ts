@@ -16,7 +16,6 @@ const NAMES = ['a', 'b', 'c', 'd', 'e'];
 let w: World;
 beforeEach(async () => {
   w = await world();
-  w.note('ann', ['job', ...NAMES]);
 });
 afterEach(() => w.close());
 

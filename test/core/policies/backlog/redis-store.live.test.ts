@@ -5,7 +5,6 @@ import { waitlistsSuite } from './waitlists.suite.js';
 async function open(): Promise<Stage> {
   const world = await DeployedWorld.open();
   await world.logins.apply({ agents: [{ id: 'ann', capabilities: ['parent', 'job'] }] });
-  world.admin.note('ann', ['parent', 'job']);
   const [operator, app, worker] = await Promise.all([
     world.connect('operator'),
     world.connect(),

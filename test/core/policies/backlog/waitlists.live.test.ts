@@ -16,7 +16,6 @@ let ran: string[];
 beforeEach(async () => {
   ran = [];
   w = await world();
-  w.note('ann', ['job']);
 });
 afterEach(() => w.close());
 
@@ -100,7 +99,6 @@ describe('right after RabbitMQ has confirmed a burst', () => {
       2,
     ),
   )('a dry run counts all %s, and a cancellation with its cutoff reaches them', async (_, exchange, key, content) => {
-    w.note('nobody', ['typo']);
     await tasks().setCap('tenant:capped', 1);
     await Promise.all([w.manager(), w.manager()]);
     await (await w.join('ann', job)).stop();

@@ -57,7 +57,6 @@ it('does not lose a dead letter that has no queue', async () => {
   await publish('dlx', 'nobody.knows', Buffer.from('{}'), { messageId: 'stray' });
   const { letter } = await fleet.until('letter.kept');
   expect(await letters().find(letter)).toMatchObject({ source: 'unrouted', message_id: 'stray' });
-  fleet.note('nobody', ['gone']);
   await publish('dlx', taskKey('gone', 2), Buffer.from('{"capability":"gone"}'), { messageId: 'late' });
   await fleet.until('letter.kept', { capability: 'gone' });
   await eventually(

@@ -17,7 +17,6 @@ combinationsSuite(
     return {
       client: live.client,
       connect(id) {
-        live.note(id, ['job']);
         return live.connect(id);
       },
       isVirtual: false,

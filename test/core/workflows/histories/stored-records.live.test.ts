@@ -47,7 +47,6 @@ async function inMemory(): Promise<Fleet> {
 
 async function onServers(settings: Settings = {}) {
   const w = await world({ settings: { ...SMALL_VALUES, MUSTER_BLOBS: pathToFileURL(blobs).href, ...settings } });
-  w.note('ann', ['nobody']);
   await w.manager();
   await w.join('ann', offers, { concurrency: 10 });
   return w;

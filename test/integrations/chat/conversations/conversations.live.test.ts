@@ -121,7 +121,6 @@ it('the CLI lists conversations and prints a transcript', async () => {
 
 it('the CLI deletes only with confirmation, cancels the open turn, and writes the journal', async () => {
   const env = environmentOf(w);
-  w.note('nobody', ['support']);
   const task = await w.client.submit('support');
   await store.append(named('doomed'), newTurn(task.id), KEPT);
   expect((await muster(['conversation', 'delete', 'doomed'], env)).err).toContain('confirm it with --yes');

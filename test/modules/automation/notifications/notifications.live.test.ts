@@ -9,7 +9,6 @@ let receiver: Receiver;
 beforeEach(async () => {
   receiver = await openReceiver();
   fleet = await world({ settings: { MUSTER_LEASE_MS: 3000, MUSTER_HEARTBEAT_MS: 1000 } });
-  fleet.note('manager', ['muster-notify']);
 });
 afterEach(async () => {
   await fleet.close();

@@ -14,7 +14,6 @@ useSecrets();
 let w: World;
 beforeEach(async () => {
   w = await world({ settings: { MUSTER_LEASE_MS: 2000 } });
-  w.note('none', ['work']);
 });
 afterEach(() => w.close());
 
@@ -54,7 +53,6 @@ it('sets, tests and shows a webhook with the commands', async () => {
 });
 
 it('reports and replays a large delivery and an event that is not JSON, without a blob store', async () => {
-  w.note('manager', ['muster-trigger']);
   await w.manager();
   const run = (...words: string[]) => muster(words, environmentOf(w));
   const set = (...words: string[]) =>
@@ -78,9 +76,8 @@ it('reports and replays a large delivery and an event that is not JSON, without 
   expect(await started('pr')).toMatchObject([{ parameters: 'a1', tenant: 'acme', status: 'scheduled' }]);
   await dead(0);
 
-  const { triggers, bus } = w.client.instance.ports;
+  const { bus } = w.client.instance.ports;
   await w.client.triggers.set({ name: 'raw', when: { topic: 'raw' }, task: { capability: 'work' } });
-  w.noteDurable(`trigger.raw.${(await triggers.find('raw'))!.queue}`);
   await bus.publish({ exchange: `${w.prefix}.event`, routingKey: 'event.raw', body: Buffer.from('{a') });
   await dead(1);
   expect((await run('dlq', 'list', '--json')).out).toContain('cannot be read as JSON');
@@ -112,12 +109,11 @@ it('runs each webhook once, although the API and the agent are killed', async ()
 it('starts each event once, although a manager dies after storing a task', async () => {
   const doomed = await w.spawnManager({ crash: { at: 'script submit', when: 'after', how: 'kill', nth: 2 } });
   await w.client.triggers.set({ name: 'built', when: { topic: 'built' }, task: { capability: 'work' } });
-  const { triggers, bus } = w.client.instance.ports;
+  const { bus } = w.client.instance.ports;
   const { queue } = (await eventually(
     () => triggers.find('built'),
     (found) => found?.isSubscribed === true,
   ))!;
-  w.noteDurable(`trigger.built.${queue}`);
   for (let n = 0; n < 3; n++) await w.client.publish('built', n);
   await doomed.gone;
   for (let n = 3; n < 6; n++) await w.client.publish('built', n);

@@ -17,7 +17,6 @@ const queues: string[] = [];
 
 beforeAll(async () => {
   w = await DeployedWorld.open();
-  w.admin.note('manager', ['work', 'ordered', 'muster-trigger']);
   operator = await w.connect('operator');
   application = await (await w.admin.amqp()).createConfirmChannel();
 });
@@ -183,11 +182,9 @@ it('counts what waits behind a queue trigger and a topic trigger in status, the 
   const queue = await ownQueue('limited');
   await grant();
   await operator.instance.ports.tasks.setCap('capability:capped', 1);
-  w.admin.note('nobody', ['capped']);
   const task = { capability: 'capped' };
   await operator.triggers.set({ name: 'by-queue', when: { queue }, task });
   await operator.triggers.set({ name: 'by-topic', when: { topic: 'paid' }, task });
-  w.admin.noteDurable(`trigger.by-topic.${(await operator.instance.ports.triggers.find('by-topic'))!.queue}`);
   await operator.submit('capped', {});
   await publish(queue, Array(30).fill({}));
   for (let n = 0; n < 20; n++) await operator.publish('paid', n);

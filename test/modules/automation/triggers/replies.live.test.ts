@@ -31,7 +31,6 @@ const listen = (queue: string) =>
 beforeAll(async () => {
   w = await DeployedWorld.open();
   own = `shop (${w.admin.prefix})`;
-  w.admin.note('manager', ['nobody', 'muster-trigger']);
   const book = capability('book').handle((input) => {
     runs.push(input);
     if (Object(input).fails) throw new NonRetryableError('a < b & c');

@@ -9,7 +9,6 @@ let w: DeployedWorld;
 let operator: Client;
 beforeAll(async () => {
   w = await DeployedWorld.open();
-  w.admin.note('manager', ['muster-trigger', 'work']);
   operator = await w.connect('operator');
 });
 afterAll(() => w.close());
@@ -24,7 +23,6 @@ const untilDeleted = (queue: string) =>
 it('keeps the backlog of a removed trigger, and deletes its queue', async () => {
   await operator.triggers.set({ name: 'a', when: { topic: 'old' }, task: { capability: 'work' }, most_per_minute: 1 });
   const { queue } = (await operator.instance.ports.triggers.find('a'))!;
-  w.admin.noteDurable(`trigger.a.${queue}`);
   await publishFive('old');
   await operator.triggers.remove('a');
   await untilDeleted(`${w.admin.prefix}.sub.trigger.a.${queue}`);
@@ -38,7 +36,6 @@ it('keeps the backlog of a removed trigger, and deletes its queue', async () => 
 it('keeps the backlog of an abandoned subscription, and deletes its queue', async () => {
   const { instance } = await w.connect('manager');
   const own = new SubscriptionQueue(instance, 'ann.on_paid');
-  w.admin.noteDurable(own.name);
   await instance.ports.bus.declare(own.topology(['paid']), 'once');
   await instance.ports.subscriptions.change(own.name, { bound: ['paid'], claimedAt: Date.now() - 7 * 86_400_000 });
   await publishFive('paid');

@@ -61,7 +61,6 @@ export async function archiveWorld(settings: Settings = {}, options: WorldOption
     ...options,
     settings: { MUSTER_POSTGRES_URL: await postgresUrl(), MUSTER_ARCHIVE_AFTER_MS: 3_600_000, ...settings },
   });
-  made.note('ann', ['nobody']);
   await Promise.all([made.manager(), made.join('ann', offers, { concurrency: 20 })]);
   return made;
 }

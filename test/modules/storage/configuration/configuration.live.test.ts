@@ -154,7 +154,6 @@ describeWithPostgres('configuration', () => {
       overlap: 'allow',
       task: { capability: 'report' },
     });
-    w.note('nobody', ['report']);
     const backup = await backUp();
     const fired = () => w.seen('schedule.fired').map(({ task }) => task);
     await eventually(fired, ({ length }) => length >= 2);

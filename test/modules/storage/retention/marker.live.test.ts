@@ -125,7 +125,6 @@ it('purges every copy without a manager, as the dry run said, and leaves unfinis
     (task) => task?.waiting_for.some((target) => target.startsWith('#approval')) === true,
   );
   // Its message stays in RabbitMQ, since no agent offers the capability.
-  w.note('bob', ['later']);
   const cancelled = await client.submit('later');
   await client.cancel(cancelled);
   const open = await client.sessions.start('open');

@@ -5,7 +5,6 @@ import { DeployedWorld } from '../../../support/deployed-world.js';
 it("reports the queues that the operator's login may not read as one problem", async () => {
   const w = await DeployedWorld.open();
   try {
-    w.admin.note('nobody', ['job']);
     const operator = await w.connect('operator');
     await operator.submit('job', {}, { tenant: 'acme' });
     const { problems } = await (await startErasure(operator.instance, 'acme', { dryRun: true, actor: 'test' })).ended;

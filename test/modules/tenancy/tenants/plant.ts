@@ -108,7 +108,6 @@ export async function tenantWorld(settings: Settings = {}): Promise<Planted> {
   await collector.start();
   await Promise.all([w.manager(), w.join('ann', offers, { concurrency: 20 })]);
   await w.client.notifications.set({ name: 'ops', on: ['breaker.opened'], url_env: 'MUSTER_SECRET_NOWHERE' });
-  w.note('bob', ['later']);
   const close = async (): Promise<void> => {
     // The agent would wait for them.
     for (const task of await w.client.tasks({ states: ['running'] })) await w.client.cancel(task.id);

@@ -280,7 +280,6 @@ describe('in a fleet', () => {
     const { bus, tasks: store } = w.client.instance.ports;
     await store.cancel(task.id, { state: 'dead', reason: 'deadline' });
     await stopWithLetters(manager, [task]);
-    w.note('nobody', ['nobody']);
     const queue = deadLetterQueue(w.prefix, 'nobody');
     const taken = (await bus.get(queue))!;
     const { body, headers, messageId } = taken.message;

@@ -19,7 +19,6 @@ let client: Client;
 beforeAll(async () => {
   w = await DeployedWorld.open();
   client = await w.connect('operator');
-  w.admin.note('nobody', ['unknown', 'sumarize']);
 });
 afterAll(() => w.close());
 
