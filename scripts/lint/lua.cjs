@@ -1,4 +1,4 @@
-// The rules for Lua files. Run directly, it formats them. test/contracts/luacheck.test.ts checks the assembled scripts.
+// The rules for Lua files. Run directly, it formats them. test/contracts/luacheck.live.test.ts checks the assembled scripts.
 const { writeFileSync } = require('node:fs');
 const { join } = require('node:path');
 const stylua = require('@johnnymorganz/stylua');

@@ -82,7 +82,7 @@ module.exports = {
     file: 'src/base/bus/bus.ts',
     correct: "publishing === 'blocked' || consuming === 'blocked'",
     faulty: "publishing === 'blocked' && consuming === 'blocked'",
-    test: 'faults/broker-alarms.test.ts',
+    test: 'faults/broker-alarms.live.test.ts',
     title: 'rejects a submission',
   },
   G11: {
@@ -114,7 +114,7 @@ module.exports = {
     file: 'src/modules/views/why/rules/queued.ts',
     correct: 'id === undefined ? offers(agent, capability) : isProcessOf(agent, id)',
     faulty: 'offers(agent, capability)',
-    test: 'core/queue/deliver/all-clear.test.ts',
+    test: 'core/queue/deliver/all-clear.slow.test.ts',
     title: 'routed by assigned',
   },
   Once: {
@@ -178,7 +178,7 @@ module.exports = {
     file: 'src/core/messaging/subscriptions/held-event.ts',
     correct: 'await ports.bus.publish(deadEventMessage(deps, message, about));',
     faulty: '',
-    test: 'promises/messages/messages.test.ts',
+    test: 'promises/messages/messages.live.test.ts',
     title: 'the events that always fail are dead letters',
   },
   'G8-draining': {

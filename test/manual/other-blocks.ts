@@ -38,39 +38,39 @@ const RELEASES_EXAMPLE = 'Example: three incompatible releases';
 
 /** The first that fits counts. */
 export const FOLLOWERS: readonly Follower[] = [
-  follows('e2e/readme.test.ts', 'README', ({ section }) => section.startsWith('Publish a task')),
-  follows('e2e/tutorial.test.ts', 'start/tutorial'),
-  follows('e2e/production.test.ts', 'start/production'),
-  follows('e2e/production.test.ts', 'guides/changes'),
-  follows('e2e/production.test.ts', 'guides/releases', ({ section }) => section === RELEASES_EXAMPLE),
+  follows('e2e/readme.live.test.ts', 'README', ({ section }) => section.startsWith('Publish a task')),
+  follows('e2e/tutorial.live.test.ts', 'start/tutorial'),
+  follows('e2e/production.live.test.ts', 'start/production'),
+  follows('e2e/production.live.test.ts', 'guides/changes'),
+  follows('e2e/production.live.test.ts', 'guides/releases', ({ section }) => section === RELEASES_EXAMPLE),
   follows('interfaces/api/page.live.test.ts', 'integrations/http', isCommandOrResponse),
   ...['lib/orders.ts', 'worker.ts', 'app/api/orders/route.ts', 'lib/muster.ts', 'telemetry.ts'].map((file) =>
     runsBlock(
-      'e2e/application.test.ts',
+      'e2e/application.live.test.ts',
       'guides/application',
       `// ${file}`,
       file === 'lib/orders.ts' ? 'worker.ts' : file,
     ),
   ),
-  runsBlock('e2e/application.test.ts', 'guides/models', '// models.ts', 'models.ts'),
-  runsBlock('e2e/hello.test.ts', 'README', "agent('greeter'"),
-  runsBlock('sim/docs.test.ts', 'guides/testing', 'await simulate('),
+  runsBlock('e2e/application.live.test.ts', 'guides/models', '// models.ts', 'models.ts'),
+  runsBlock('e2e/hello.live.test.ts', 'README', "agent('greeter'"),
+  runsBlock('sim/docs.slow.test.ts', 'guides/testing', 'await simulate('),
   runsBlock('interfaces/mcp/exposed.live.test.ts', 'integrations/mcp', '"words":3'),
-  runsBlock('python/package.test.ts', 'integrations/python', 'Checked api.py'),
+  runsBlock('python/package.live.test.ts', 'integrations/python', 'Checked api.py'),
   runsBlock('adoption/adoption.live.test.ts', 'integrations/rabbitmq', 'const unwrap'),
   runsBlock('app/telemetry/step-spans.live.test.ts', 'operations/tracing', 'langchain.com'),
-  runsFiles('e2e/hello.test.ts', /^(hello\.mjs|two-processes\/)/),
-  runsFiles('e2e/incident.test.ts', /^incident\.mjs/),
-  runsFiles('core/data/values/values.test.ts', /^large-result\.mjs/),
+  runsFiles('e2e/hello.live.test.ts', /^(hello\.mjs|two-processes\/)/),
+  runsFiles('e2e/incident.live.test.ts', /^incident\.mjs/),
+  runsFiles('core/data/values/values.slow.test.ts', /^large-result\.mjs/),
   runsFiles('interfaces/mcp/exposed.live.test.ts', /^mcp-tools\.mjs/),
-  runsFiles('protocol/http-shell.test.ts', /^http\//),
-  runsFiles('python/examples.test.ts', /^python\/(workflows|support_desk)\.py/),
-  runsFiles('python/package.test.ts', /^python\/(ask_)?reviewer\.py/),
-  runsFiles('python/messaging.test.ts', /^python\/team\.py/),
-  runsFiles('samples/recipes.test.ts', /^recipes\//, (block) => baseOf(block).replace(/\.ts$/, '')),
+  runsFiles('protocol/http-shell.live.test.ts', /^http\//),
+  runsFiles('python/examples.live.test.ts', /^python\/(workflows|support_desk)\.py/),
+  runsFiles('python/package.live.test.ts', /^python\/(ask_)?reviewer\.py/),
+  runsFiles('python/messaging.live.test.ts', /^python\/team\.py/),
+  runsFiles('samples/recipes.slow.test.ts', /^recipes\//, (block) => baseOf(block).replace(/\.ts$/, '')),
   // examples/patterns.mjs loads it.
-  runsFiles('e2e/guide-examples.test.ts', /^review-loop\.yaml/, () => "'patterns',"),
-  runsFiles('e2e/guide-examples.test.ts', /^[\w-]+\.mjs/, (block) => `'${baseOf(block).replace('.mjs', '')}',`),
+  runsFiles('e2e/guide-examples.live.test.ts', /^review-loop\.yaml/, () => "'patterns',"),
+  runsFiles('e2e/guide-examples.live.test.ts', /^[\w-]+\.mjs/, (block) => `'${baseOf(block).replace('.mjs', '')}',`),
 ];
 
 export interface Exemption {
@@ -86,22 +86,22 @@ const DOCKER = 'They need a Docker engine.';
 export const EXEMPTIONS: readonly Exemption[] = [
   {
     reason: 'They install a checkout or a project from a registry, which takes minutes.',
-    instead: 'e2e/init.test.ts',
+    instead: 'e2e/init.full.test.ts',
     blocks: [['start/install', 'muster init worker']],
   },
   {
     reason: 'They install a checkout and start its demo, and CI itself runs `npm test`.',
-    instead: 'e2e/start.test.ts',
+    instead: 'e2e/start.live.test.ts',
     blocks: [['README', 'npm start']],
   },
   {
     reason: 'They install the package from a tarball, with its dependencies from a registry.',
-    instead: 'e2e/package.test.ts',
+    instead: 'e2e/package.full.test.ts',
     blocks: [['start/install', '.tgz']],
   },
   {
     reason: "They install from the repository's URL.",
-    instead: 'python/package.test.ts',
+    instead: 'python/package.live.test.ts',
     blocks: [
       ['integrations/python', 'pip install'],
       ['integrations/python-langgraph', 'pip install'],
@@ -115,12 +115,12 @@ export const EXEMPTIONS: readonly Exemption[] = [
   },
   {
     reason: 'They install the newest packages of other projects. The examples run with locked versions.',
-    instead: 'e2e/guide-examples.test.ts',
+    instead: 'e2e/guide-examples.live.test.ts',
     blocks: [['integrations/langgraph', 'npm install']],
   },
   {
     reason: "They change the host's own servers and services.",
-    instead: 'e2e/production.test.ts',
+    instead: 'e2e/production.live.test.ts',
     blocks: [
       ['start/production', 'apt-get install'],
       ['start/production', '[Service]'],
@@ -128,7 +128,7 @@ export const EXEMPTIONS: readonly Exemption[] = [
   },
   {
     reason: 'It starts its own servers and needs a browser, which takes too long for CI.',
-    instead: 'e2e/research.test.ts',
+    instead: 'e2e/research.full.test.ts',
     blocks: [['guides/reference-workflows', 'research/server.mjs']],
   },
   {
@@ -138,12 +138,12 @@ export const EXEMPTIONS: readonly Exemption[] = [
   },
   {
     reason: 'They need Claude Code, which is a paid product.',
-    instead: 'interfaces/mcp/mcp.live.test.ts',
+    instead: 'interfaces/mcp/mcp.full.test.ts',
     blocks: [['integrations/mcp', 'claude mcp add swarm']],
   },
   {
     reason: 'It changes a policy of the whole broker, so its test starts a private one, which takes too long for CI.',
-    instead: 'access/address-policy.live.test.ts',
+    instead: 'access/address-policy.full.test.ts',
     blocks: [['operations/deployment', 'set_policy']],
   },
   {
@@ -164,8 +164,8 @@ export const EXEMPTIONS: readonly Exemption[] = [
     ],
   },
   {
-    reason: 'They need servers that may be restarted. test/upgrade/backup.test.ts runs the lines for PostgreSQL in CI.',
-    instead: 'faults/backup-restore.test.ts',
+    reason: 'They need servers that may be restarted. test/upgrade/backup.live.test.ts runs the lines for PostgreSQL in CI.',
+    instead: 'faults/backup-restore.full.test.ts',
     blocks: [
       ['operations/deployment', 'pg_dump'],
       ['operations/deployment', 'pg_restore'],
@@ -179,7 +179,7 @@ export const EXEMPTIONS: readonly Exemption[] = [
       ['operations/kubernetes', 'in_redis() {'],
     ],
   },
-  { reason: KUBERNETES, instead: 'e2e/deployed.test.ts', blocks: [['operations/kubernetes', 'submit greet']] },
+  { reason: KUBERNETES, instead: 'e2e/deployed.full.test.ts', blocks: [['operations/kubernetes', 'submit greet']] },
   { reason: KUBERNETES, instead: 'cluster/main.ts', blocks: [['operations/kubernetes', 'test:cluster']] },
   {
     reason: KUBERNETES,
@@ -214,7 +214,7 @@ export const EXEMPTIONS: readonly Exemption[] = [
   },
   {
     reason: 'They are diagrams, which the build of the site parses.',
-    instead: 'e2e/site.test.ts',
+    instead: 'e2e/site.full.test.ts',
     blocks: [
       ['start/concepts', 'flowchart'],
       ['guides/runs', 'flowchart'],

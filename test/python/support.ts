@@ -6,7 +6,7 @@ import { eventually } from '../support/eventually.js';
 export const ROOT = join(__dirname, '../..');
 export const PACKAGE = join(ROOT, 'clients/python');
 export const PYTEST = ['-m', 'pytest', '-q', '-p', 'no:cacheprovider'];
-/** The slow tests of the package, which frameworks.test.ts runs. */
+/** The slow tests of the package, which frameworks.full.test.ts runs. */
 export const FRAMEWORK_TESTS = [
   'tests/test_cut_off_answers.py',
   'tests/test_langgraph_changes.py',

@@ -1,4 +1,4 @@
-// Handlers for stores.test.ts. Each uses a feature and reads back what it stored. A failed call may fail the attempt,
+// Handlers for stores.full.test.ts. Each uses a feature and reads back what it stored. A failed call may fail the attempt,
 // but the task must end with the same result.
 
 import type { Stores } from '../../src/app/stores.js';

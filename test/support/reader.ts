@@ -37,7 +37,7 @@ const TSX = {
     }`,
 };
 
-/** Replaces `npm install`, which needs a registry. test/e2e/init.test.ts covers the real installation. */
+/** Replaces `npm install`, which needs a registry. test/e2e/init.full.test.ts covers the real installation. */
 function install(project: string): void {
   const modules = join(project, 'node_modules');
   for (const folder of ['muster', 'tsx', '.bin']) mkdirSync(join(modules, folder), { recursive: true });

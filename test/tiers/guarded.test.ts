@@ -42,9 +42,9 @@ it.each(Object.entries<string>(storeContracts()))('CI tests the contract of %s',
 });
 
 it('finds a test that is missing or outside CI', () => {
-  expect(['absent.test.ts', 'chaos/chaos.test.ts'].flatMap(gapsOf)).toEqual([
+  expect(['absent.test.ts', 'chaos/chaos.full.test.ts'].flatMap(gapsOf)).toEqual([
     'absent.test.ts does not exist',
-    'chaos/chaos.test.ts is not in CI',
+    'chaos/chaos.full.test.ts is not in CI',
   ]);
 });
 
@@ -64,16 +64,16 @@ it.each([...new Set([...NUMBERED, ...PROMISES, ...Object.keys(GUARANTEES), ...Ob
 
 it('tests are skipped only with a reason', () => {
   // scripts/test/skips.cjs has the reason for upgrade/.
-  const exempt = ['support/skip.ts', 'contracts/tiers.test.ts', 'upgrade/'];
+  const exempt = ['support/skip.ts', 'contracts/tiers.full.test.ts', 'upgrade/'];
   const skips = (file: string): boolean =>
     /(?<!["'\w])(x(it|test|describe)[(.]|(it|test|describe)(\.concurrent)?\.(skip|todo)\b)/.test(read(`test/${file}`));
   expect(sources.filter((file) => !matches(exempt, file) && skips(file))).toEqual([]);
 });
 
 it('a skipped test of a guarantee fails CI', () => {
-  const names = ['test/promises/sample.test.ts', 'test/core/data/blobs/seaweedfs.test.ts'];
+  const names = ['test/promises/sample.live.test.ts', 'test/core/data/blobs/seaweedfs.test.ts'];
   expect(skippedGuards(names.map((name) => ({ name, skipped: ['a test'] })))).toEqual([
-    'test/promises/sample.test.ts: CI may not skip its tests',
+    'test/promises/sample.live.test.ts: CI may not skip its tests',
   ]);
 });
 

@@ -1,4 +1,4 @@
-// Never run: `tsc` checks it with version 6 of the AI SDK, and test/integrations/ai/killed.live.test.ts with version 7.
+// Never run: `tsc` checks it with version 6 of the AI SDK, and test/integrations/ai/killed.full.test.ts with version 7.
 import { openai } from '@ai-sdk/openai';
 import { generateText, streamText, ToolLoopAgent, tool } from 'ai';
 import { type Context, capability, type Flow } from 'muster';

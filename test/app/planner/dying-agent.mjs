@@ -1,4 +1,4 @@
-// An agent with the planner, for killed.live.test.ts. It kills itself as soon as it has recorded one step.
+// An agent with the planner, for killed.full.test.ts. It kills itself as soon as it has recorded one step.
 import { createOpenAI } from '@ai-sdk/openai';
 import { agent, connect, planner } from 'muster';
 

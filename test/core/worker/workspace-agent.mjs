@@ -1,4 +1,4 @@
-// An agent for workspace.live.test.ts. In the first attempt, it kills itself in the middle of a step.
+// An agent for workspace.full.test.ts. In the first attempt, it kills itself in the middle of a step.
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { agent, connect, workflow } from 'muster';
 

@@ -1,4 +1,4 @@
-// Never run: application.test.ts compiles it against the built package, as an application with strict settings would.
+// Never run: application.slow.test.ts compiles it against the built package, as an application with strict settings would.
 import { anthropic } from '@ai-sdk/anthropic';
 import { openai } from '@ai-sdk/openai';
 import {

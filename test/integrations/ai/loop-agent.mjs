@@ -1,4 +1,4 @@
-// An agent with a tool loop, for killed.live.test.ts. It kills itself as soon as it has recorded one step. Its imports
+// An agent with a tool loop, for killed.full.test.ts. It kills itself as soon as it has recorded one step. Its imports
 // resolve from wherever the test has put this file.
 import { appendFileSync } from 'node:fs';
 import { createOpenAI } from '@ai-sdk/openai';

@@ -1,4 +1,4 @@
-// A real MCP server for mcp.test.ts. It appends what happens to it to a log, one line each.
+// A real MCP server for mcp.full.test.ts. It appends what happens to it to a log, one line each.
 // Arguments: the log, 'stdio' or 'http', the port, and a tool that it does not offer.
 import { appendFileSync } from 'node:fs';
 import { createServer } from 'node:http';

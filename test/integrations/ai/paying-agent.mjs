@@ -1,4 +1,4 @@
-// An agent whose call escalates, for receipts.live.test.ts. It kills itself before or after a call to the budget store.
+// An agent whose call escalates, for receipts.full.test.ts. It kills itself before or after a call to the budget store.
 import { createOpenAI } from '@ai-sdk/openai';
 import { generateText, Output } from 'ai';
 import { agent, connect, workflow } from 'muster';

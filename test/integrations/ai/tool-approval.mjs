@@ -1,4 +1,4 @@
-// Prints how a task ends for each status of `toolApproval`, a setting of version 7 of the AI SDK. For killed.live.test.ts.
+// Prints how a task ends for each status of `toolApproval`, a setting of version 7 of the AI SDK. For killed.full.test.ts.
 import { generateText, stepCountIs, streamText } from 'ai';
 import { agent, connect, workflow } from 'muster';
 import { durable } from 'muster/ai';

@@ -1,4 +1,4 @@
-// The process of the agent in killed.live.test.ts.
+// The process of the agent in killed.full.test.ts.
 import { appendFileSync } from 'node:fs';
 import { connect } from 'muster';
 import { shop } from './shop.js';

@@ -1,4 +1,4 @@
-"""The agent of test/python/executor.test.ts, whose handlers run in child processes."""
+"""The agent of test/python/executor.full.test.ts, whose handlers run in child processes."""
 
 import ctypes
 import os

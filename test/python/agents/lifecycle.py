@@ -1,4 +1,4 @@
-"""The agent of test/python/agent.test.ts."""
+"""The agent of test/python/agent.live.test.ts."""
 
 import asyncio
 import logging

@@ -1,4 +1,4 @@
-"""The agent of test/python/outages.test.ts."""
+"""The agent of test/python/outages.live.test.ts."""
 
 from muster import Agent, AsyncClient, Context, MusterError
 

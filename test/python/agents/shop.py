@@ -1,4 +1,4 @@
-"""The agent of test/python/replicas.test.ts. It also runs in the lifespan of the ASGI application `app`."""
+"""The agent of test/python/replicas.full.test.ts. It also runs in the lifespan of the ASGI application `app`."""
 
 import asyncio
 import ctypes

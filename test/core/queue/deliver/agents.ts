@@ -90,7 +90,7 @@ export const START = { SDK: withSdk, HTTP: overHttp, AMQP: overAmqp };
 
 /**
  * Leaves in the servers what a frozen process does: a registration with a valid lease, and queues that nothing reads.
- * Only the SDK reports its stall. test/e2e/stalls.test.ts freezes a real process.
+ * Only the SDK reports its stall. test/e2e/stalls.live.test.ts freezes a real process.
  */
 export async function stall({ instance: { ports, config } }: Client, former: AgentRecord): Promise<Running> {
   const instance = await Instance.open(ports, config, former.agent_id);

@@ -5,7 +5,7 @@ import { world } from '../../../support/world.js';
 import { combinationsSuite, POSSIBLE } from './combinations.suite.js';
 
 const PAIRS = pairwise(POSSIBLE, seedOr(1) + 1);
-/** Each value of each dimension at least once. combinations.test.ts has every pair. */
+/** Each value of each dimension at least once. combinations.slow.test.ts has every pair. */
 const VALUES = PAIRS.filter((one, index) =>
   Object.entries(one).some(([name, value]) => PAIRS.findIndex((other) => Object(other)[name] === value) === index),
 );

@@ -48,7 +48,7 @@ it('no prefetched task is lost or runs twice', async () => {
   for (const seed of testSeeds(SEEDS)) {
     const drawn = plan(seed);
     const report = await simulate(drawn);
-    if (report.violations.length > 0) throw new Error(tell(drawn, report, `seed ${seed} of short-tasks.test.ts`));
+    if (report.violations.length > 0) throw new Error(tell(drawn, report, `seed ${seed} of short-tasks.full.test.ts`));
     const { claimed, assigned } = beyondSlots(report.history);
     got.claimed += claimed;
     got.assigned += assigned;

@@ -1,4 +1,4 @@
-// The recipes of docs/guides/application.md. runtimes.test.ts has those that need other packages.
+// The recipes of docs/guides/application.md. runtimes.full.test.ts has those that need other packages.
 import { posix } from 'node:path';
 import { transformSync } from 'esbuild';
 import { agent, type Context, connect, workflow } from '../../src/index.js';

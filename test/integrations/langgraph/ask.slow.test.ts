@@ -1,4 +1,4 @@
-// ask() within a task is a recorded step. equivalence.test.ts covers its combinations with failures and restarts.
+// ask() within a task is a recorded step. equivalence.slow.test.ts covers its combinations with failures and restarts.
 import { interrupt, MemorySaver, START, StateGraph } from '@langchain/langgraph';
 import { z } from 'zod';
 import { agent } from '../../../src/app/agent/define.js';

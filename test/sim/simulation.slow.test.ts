@@ -13,7 +13,7 @@ import { type PlanChoice, planOf } from './plan.js';
 import { FLOORS, type Floors, REWIND_FLOORS, REWIND_SEEDS, SEEDS, Work } from './work.js';
 
 // The same on every machine; `npm run sim -- --seeds N` runs more. This is over twice the 30 seeds within which a
-// general plan catches every injected bug that it can show (mutants.test.ts).
+// general plan catches every injected bug that it can show (mutants.full.test.ts).
 const PATIENCE_MS = 240_000;
 
 async function expectKept(plan: SimulationPlan, report: SimulationReport, option = ''): Promise<void> {

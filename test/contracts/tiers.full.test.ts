@@ -223,7 +223,7 @@ describe('the files of one worker', () => {
       'load.test.js': "throw new Error('not loaded');",
       'slow.test.js': "jest.setTimeout(5); it('hangs', () => new Promise(() => {}));",
       'lost.test.js': "it('rejects', (done) => { Promise.reject(new Error('unhandled')); setTimeout(done, 20); });",
-      'timers.test.js': "it('needs the sandbox', () => jest.useFakeTimers());",
+      'timers.full.test.js': "it('needs the sandbox', () => jest.useFakeTimers());",
       'isolated.test.js': "/** @isolated */ it('has the sandbox', () => void jest.useFakeTimers());",
     };
     expect(run(files)).toEqual({
@@ -231,7 +231,7 @@ describe('the files of one worker', () => {
       'load.test.js': expect.stringContaining('not loaded'),
       'slow.test.js': expect.stringContaining('Exceeded timeout of 5 ms'),
       'lost.test.js': expect.stringContaining('unhandled'),
-      'timers.test.js': expect.stringContaining('add @isolated'),
+      'timers.full.test.js': expect.stringContaining('add @isolated'),
       'isolated.test.js': '',
     });
   });

@@ -1,4 +1,4 @@
-// `muster init`: the files that it writes, and those that it leaves alone. test/e2e/init.test.ts runs the projects.
+// `muster init`: the files that it writes, and those that it leaves alone. test/e2e/init.full.test.ts runs the projects.
 import { existsSync, linkSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { packInstallation, shippedFiles } from '../../../src/interfaces/cli/commands/init/installation.js';

@@ -111,7 +111,7 @@ describeUnless(why)('the installed package', () => {
 
   it('can be tested in Jest without any configuration', () => {
     const test = `test('greets', main);`;
-    writeFileSync(path.join(project, 'hello.test.js'), COMMONJS + test);
+    writeFileSync(path.join(project, 'hello.live.test.js'), COMMONJS + test);
     const jest = path.join(root, 'node_modules/jest/bin/jest.js');
     const { stderr, status } = spawnSync(process.execPath, [jest, '--rootDir', project, '--no-watchman'], {
       cwd: project,

@@ -4,7 +4,7 @@ import * as fc from 'fast-check';
 import { type Emitted, type UiChunk, UiMessage } from '../../../../src/integrations/ai/web/ui-message.js';
 import { caseCount } from '../../../support/seeds.js';
 
-/** Version 6 lacks `reset-step`, so this applies it as version 7 does. test/e2e/ai-sdk-chat.test.ts runs version 7. */
+/** Version 6 lacks `reset-step`, so this applies it as version 7 does. test/e2e/ai-sdk-chat.full.test.ts runs version 7. */
 async function partsOf(chunks: readonly UiChunk[]): Promise<UIMessage['parts']> {
   let message: UIMessage = { id: 'm', role: 'assistant', parts: [] };
   let pending: UiChunk[] = [];

@@ -1,4 +1,4 @@
-// The Grafana dashboards: every panel has a description and a provisioned data source. monitoring.test.ts checks their
+// The Grafana dashboards: every panel has a description and a provisioned data source. monitoring.full.test.ts checks their
 // queries.
 import { parse } from 'yaml';
 import { dashboards, panelsOf } from './monitoring.js';

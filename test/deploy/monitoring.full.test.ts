@@ -174,7 +174,7 @@ async function known(): Promise<Set<string>> {
 const unknown = (expr: string, names: ReadonlySet<string>): string[] =>
   metricsIn(expr).filter((name) => !names.has(name) && !name.startsWith('rabbitmq_'));
 
-it('refers only to metrics that the code has (rabbitmq-scrape.test.ts checks those of RabbitMQ)', async () => {
+it('refers only to metrics that the code has (rabbitmq-scrape.full.test.ts checks those of RabbitMQ)', async () => {
   const names = await known();
   const wrong = queries.flatMap(([where, expr]) => unknown(expr, names).map((name) => `${where}: ${name}`));
   expect(wrong).toEqual([]);

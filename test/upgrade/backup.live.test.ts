@@ -1,4 +1,4 @@
-// The documented restore, with a backup that was taken before an upgrade. test/faults/backup-restore.test.ts runs the
+// The documented restore, with a backup that was taken before an upgrade. test/faults/backup-restore.full.test.ts runs the
 // commands for Redis and RabbitMQ.
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';

@@ -7,7 +7,7 @@ const read = (file: string): string => readFileSync(path.resolve(__dirname, '../
 const page = read('docs/guides/testing.md');
 
 it('the example is one of our tests', () => {
-  expect(/```ts\n([\s\S]*?)```/.exec(page.split('## Simulating')[1]!)![1]).toBe(read('test/sim/example.test.ts'));
+  expect(/```ts\n([\s\S]*?)```/.exec(page.split('## Simulating')[1]!)![1]).toBe(read('test/sim/example.slow.test.ts'));
 });
 
 it("the testing guide quotes the worker template's test", () => {

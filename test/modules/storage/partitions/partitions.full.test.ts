@@ -1,4 +1,4 @@
-// An installation with three partitions, on one node of a real cluster. test/faults/redis-cluster.test.ts has them on several nodes.
+// An installation with three partitions, on one node of a real cluster. test/faults/redis-cluster.full.test.ts has them on several nodes.
 // `MUSTER_TEST_PARTITIONS=3 npx jest test/core/worker` gives partitions to other tests.
 
 import { mkdtempSync, rmSync } from 'node:fs';
