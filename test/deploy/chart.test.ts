@@ -238,7 +238,6 @@ describe('for any values', () => {
       expect(env).toMatchObject({
         ...(given.kind !== 'http' && site.values.settings),
         ...given.settings,
-        MUSTER_DEFAULTS: '0.3',
       });
       expect(pod.owner.spec.template.metadata.annotations).toMatchObject(given.podAnnotations ?? {});
       if (given.login?.password) expect(env.MUSTER_PASSWORD).toBe(given.login.password);
@@ -609,7 +608,7 @@ describe('the chart and the overlay dev', () => {
       const { spec } = podsOf(all).find(({ name }) => name === workload)!;
       const container = spec.containers[0]!;
       // Only one of the two sets each of these to a literal value.
-      const { AGENT_ID, MUSTER_AUTH, WORKER_CONCURRENCY, REDIS_MEMORY_MB, MUSTER_DEFAULTS, ...env } =
+      const { AGENT_ID, MUSTER_AUTH, WORKER_CONCURRENCY, REDIS_MEMORY_MB, ...env } =
         resolveEnvironment(container, lookupIn(all));
       const files = (spec.volumes as Values[]).flatMap(({ configMap }) =>
         configMap ? Object.values(lookupIn(all).whole('ConfigMap', configMap.name)!) : [],

@@ -10,11 +10,9 @@ image:
   # Names of Secrets, for all pods.
   pullSecrets: []
 
-# Settings of all processes that connect to the servers (docs/reference/settings.md). HTTP pools get only the first three.
+# Settings of all processes that connect to the servers (docs/reference/settings.md). HTTP pools get only the first two.
 # An external server requires MUSTER_PREFIX, which must differ between installations. Otherwise it is muster.
 settings:
-  # Only for pools whose images have release 0.6.0, which would otherwise use the unsafe level 0.2.
-  MUSTER_DEFAULTS: '0.3'
   MUSTER_STARTUP: wait
   MUSTER_LOG_FORMAT: json
   MUSTER_ENV: kubernetes

@@ -136,8 +136,6 @@ export function configOf({ settings: given = {}, signals, defaults }: ConnectOpt
     ...derived,
     MUSTER_AMQP_URL: true,
     MUSTER_REDIS_URL: true,
-    // Accepted, and has no effect.
-    MUSTER_PACK: true,
   });
   const all = signals === undefined ? given : { ...given, MUSTER_SIGNALS: signals ? 'drain' : 'off' };
   const set = Object.entries(all).filter(([, value]) => value !== undefined);

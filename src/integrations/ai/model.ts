@@ -299,8 +299,6 @@ function checkModelOptions(options: ModelOptions): void {
     retry: true,
     emit: true,
     joinDeltas: true,
-    // Has no effect. Refusing it would fail the running workflows of release 0.6.0, and start their compensation.
-    changedPrompt: true,
     uniqueCallIds: true,
     optional: true,
   } as const;

@@ -33,7 +33,7 @@
   {{- $_ := set $env "AGENT_ID" $workload.id }}
   {{- $_ := set $env "MUSTER_API_URL" (printf "http://%s-api:8009" $model.name) }}
   {{- $_ := set $env "MUSTER_API_KEY" (dict "name" $values.apiKey.existingSecret "key" ($values.apiKey.key | default "MUSTER_API_KEY")) }}
-  {{- $_ := merge $env (pick $.Values.settings "MUSTER_DEFAULTS" "MUSTER_STARTUP" "MUSTER_LOG_FORMAT") }}
+  {{- $_ := merge $env (pick $.Values.settings "MUSTER_STARTUP" "MUSTER_LOG_FORMAT") }}
 {{- end }}
 {{- with $values.release }}{{ $_ := set $env "MUSTER_RELEASE" . }}{{ end }}
 {{- range $name, $value := $values.settings }}{{ $_ := set $env $name $value }}{{ end }}

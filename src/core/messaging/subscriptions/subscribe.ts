@@ -1,7 +1,6 @@
 // Starts a subscription of the SDK. See docs/guides/events.md.
 import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
-import { warnOnce } from '../../../base/errors/warn-once.js';
 import { fieldsOfBody } from '../../../base/json/body.js';
 import { NAME_PATTERN, taskId } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
@@ -66,12 +65,10 @@ export async function subscribe(
   if (
     durable !== undefined &&
     instance.listeners.some((one) => one instanceof DurableSubscriber && one.conflictsWith(subscriber, patterns))
-  ) {
-    const problem = `'${durable}' already has another handler with other patterns, and either would get the events of both. Give each its own name, or one handler a list of patterns`;
-    // Versions before 0.4 had none of these, and accepted the call.
-    if (topics.length > 0 || replace === true || concurrency === 1) throw refuse(problem);
-    warnOnce(`The subscription ${problem}`);
-  }
+  )
+    throw refuse(
+      `'${durable}' already has another handler with other patterns, and either would get the events of both. Give each its own name, or one handler a list of patterns`,
+    );
   const listener =
     durable === undefined
       ? new TransientSubscriber(instance, subscriber, {
