@@ -229,8 +229,7 @@ export class HttpClient {
   /** Cancels a task, unless it has finished, and its descendants, except detached tasks and compensation. */
   async cancel(task: TaskHandle | string, options: CancelOptions = {}): Promise<Cancelled> {
     checkCancelOptions(options);
-    // An API of 0.6.0 cancels descendants only on this path.
-    const path = pathOf('tasks', task, '/tree/cancel');
+    const path = pathOf('tasks', task, '/cancel');
     const { cancelled, state, descendants } = await this.#api.call<Cancelled>({ path, body: {} });
     return { cancelled, state, descendants };
   }

@@ -225,7 +225,7 @@ class AsyncClient(Messaging, Operating):
                 "A cancellation always reaches the descendants of a task. Next: remove `tree=False`, and submit the "
                 "tasks that must outlive their parent with `detached=True`."
             )
-        return bool((await self._transport.call("POST", _task(task, "/tree/cancel")))["cancelled"])
+        return bool((await self._transport.call("POST", _task(task, "/cancel")))["cancelled"])
 
     async def set_priority(self, task: str, priority: str) -> str:
         """Changes the priority of a task that has not started or is between attempts. Returns the previous one."""

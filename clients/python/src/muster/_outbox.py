@@ -98,8 +98,6 @@ def _origin(transport: MarkedTransport, path: str, stated: Mapping[str, Any]) ->
     return present(
         traceparent=trace if trace.keys() - {"traceparent"} else trace.get("traceparent"),
         tenant=headers.get("muster-tenant"),
-        # A manager of release 0.6.0 separates the names of tenants only with this field.
-        defaults="0.3" if headers else None,
         payer=headers.get("muster-payer"),
         untrusted=transport.mark,
     )

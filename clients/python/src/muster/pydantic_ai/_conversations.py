@@ -45,8 +45,8 @@ class Conversations:
         begun = self.steps.begun if self.steps.attempt.began_at_0_2 else {}
         reached = frozenset(name for name, step in begun.items() if step.completion.done())
         uses = self._count(series, keyed) if keyed else self._count(series, messages, deps)
-        repeats, ordinal = self._count(series, messages), self._count(series)
-        return Start(series, messages, deps, keyed, key, prompt, uses, repeats, ordinal, reached)
+        repeats = self._count(series, messages)
+        return Start(series, messages, deps, keyed, key, prompt, uses, repeats, reached)
 
     def release_identity(self, start: Start) -> None:
         """The run has failed, and the code may try again."""
@@ -68,7 +68,6 @@ class Conversations:
             **present(keyed=start.keyed),
             "uses": start.uses,
             "repeats": start.repeats,
-            "ordinal": start.ordinal,
             "by": self.steps.attempt.task["capability"],
             "shown": {"messages": shown(start.prompt[:_MAX_SHOWN]), "instructions": shown(instructions[:_MAX_SHOWN])},
         }

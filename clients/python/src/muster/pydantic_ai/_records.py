@@ -56,8 +56,6 @@ class Start:
     """How many runs of the series have started with the same key, or else with the same messages and `deps`."""
     repeats: int
     """How many runs of the series have started with the same messages before."""
-    ordinal: int
-    """Its position in the series, which release 0.6.0 reads."""
     reached: frozenset[str]
     """The steps that had ended. Empty unless the task began at defaults 0.2."""
 
