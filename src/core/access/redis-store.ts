@@ -2,7 +2,7 @@
 import type { Redis } from 'ioredis';
 import { z } from 'zod';
 import { loadScript, runScript } from '../../base/redis/script.js';
-import { isDenied, withStoreErrors } from '../../base/redis/store-errors.js';
+import { withStoreErrors } from '../../base/redis/store-errors.js';
 import type { CoreKeys } from '../catalog.js';
 import { isKeyOf, type KeyRecord, type KeyStore, keyRecord } from './store.js';
 
@@ -28,8 +28,11 @@ export class RedisKeyStore implements KeyStore {
   }
 
   async list(tenant?: string): Promise<readonly KeyRecord[]> {
-    const indexed = tenant === undefined ? undefined : await this.#useIndex('read', tenant);
-    return (indexed ?? Object.values(await callStore(() => this.#redis.hgetall(this.#key))))
+    const records =
+      tenant === undefined
+        ? Object.values(await callStore(() => this.#redis.hgetall(this.#key)))
+        : await this.#useIndex('read', tenant);
+    return records
       .map((text) => shown.parse(JSON.parse(text)))
       .filter((key) => isKeyOf(key, tenant))
       .sort((a, b) => (a.created_at < b.created_at ? -1 : 1));
@@ -45,12 +48,8 @@ export class RedisKeyStore implements KeyStore {
     return changed === 1;
   }
 
-  /** undefined: this Redis user may not use the index. */
-  #useIndex(command: 'add' | 'read', subject: string): Promise<string[] | undefined> {
-    return runScript(this.#redis, INDEX, [this.#key, this.#index, command, subject]).then(
-      (reply) => reply as string[],
-      (error) => (isDenied(error) ? undefined : Promise.reject(error)),
-    );
+  async #useIndex(command: 'add' | 'read', subject: string): Promise<string[]> {
+    return (await runScript(this.#redis, INDEX, [this.#key, this.#index, command, subject])) as string[];
   }
 }
 

@@ -1,10 +1,7 @@
 -- Adds an entry to the outbox that outbox.ts describes. Included by the scripts that charge or decide.
 local function add_to_outbox(topic, json)
-  local outbox = KEY.outbox(topic)
-  -- Redis users that are older than budgets have no access to this key, and must still be able to approve.
-  if not redis.acl_check_cmd('ZADD', outbox, '0', '') then return end
   local seconds, micros = unpack(redis.call('TIME'))
-  redis.call('ZADD', outbox, 'NX', seconds .. string.format('%06d', micros), json)
+  redis.call('ZADD', KEY.outbox(topic), 'NX', seconds .. string.format('%06d', micros), json)
 end
 
 -- Adds a PendingDecision (journal/decisions.ts). `decision`: JSON | '' to add nothing. `more`: further fields, as a JSON
