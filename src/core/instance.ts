@@ -315,7 +315,7 @@ export abstract class CoreInstance {
   protected async start(): Promise<void> {
     this.#stopAlarms = recordAlarms(this.ports, this.emitter, this.id);
     try {
-      // The format first: an instance that listens for outcomes without one is taken for version 0.1.
+      // The format first: a manager of 0.7.0 pauses the archive for an instance that listens for outcomes without one.
       await waitForAll([this.#registerFormat(), this.mailbox.open(), this.outcomes.start()]);
     } catch (error) {
       // Other instances may share the ports, so remove everything that this one registered.

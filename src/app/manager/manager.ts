@@ -4,7 +4,6 @@ import { reportFailure, startAll } from '../../base/async/service.js';
 import type { Config } from '../../base/process/config.js';
 import { Instance, type Ports } from '../instance.js';
 import type { MetricsEndpoint } from '../telemetry/metrics-endpoint.js';
-import { checkFleet } from './fleet-check.js';
 import { servicesOf } from './services.js';
 
 export interface Manager {
@@ -33,7 +32,6 @@ export async function startManager(
     await instance.close();
   };
   try {
-    await checkFleet(instance);
     stopServices = await startAll(await servicesOf(instance));
     metrics = metricsPort === 0 ? undefined : await serveMetrics(instance, metricsPort);
   } catch (error) {

@@ -7,8 +7,4 @@ export const formatKeys = {
     (format: number, instance: string) => `instance:#format:${format}:${instance}`,
     'channel per instance; no messages. The subscription registers the newest stored format that the process reads',
   ),
-  countingChannel: key(
-    (instance: string) => `instance:#counts:${instance}`,
-    'channel per instance; no messages. Without the subscription, release 0.6 assumes that the process does not maintain the backlog index',
-  ),
 };

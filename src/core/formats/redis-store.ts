@@ -1,5 +1,5 @@
-// The store of formats. Every version subscribes to the channel of its instance, and this one also to a channel
-// that names its format. Subscriptions end with their process, need no memory, and outlive a loss of data.
+// The store of formats. Each process subscribes to a channel that names its format. Subscriptions end with their
+// process, need no memory, and outlive a loss of data.
 import type { Redis } from 'ioredis';
 import { keepsStoreConnection } from '../../base/instances.js';
 import { Channels } from '../../base/redis/channels.js';
@@ -31,17 +31,11 @@ export class FormatStore {
   }
 
   /** Registers the newest format that an instance reads, until it cancels or disconnects. */
-  async register(instance: string, format: number): Promise<Cancel> {
+  register(instance: string, format: number): Promise<Cancel> {
     const onReconnect = (): void => {
       this.#reconnectedAt = this.#clock.monotonic();
     };
-    const channels = [this.#keys.countingChannel(instance), this.#keys.formatChannel(format, instance)];
-    const cancels = await Promise.all(
-      channels.map((name) => this.#channels.listen(name, () => undefined, onReconnect)),
-    );
-    return () => {
-      for (const cancel of cancels) cancel();
-    };
+    return this.#channels.listen(this.#keys.formatChannel(format, instance), () => undefined, onReconnect);
   }
 
   /** The channels of all instances, without their common prefix. */
@@ -59,14 +53,12 @@ export class FormatStore {
   async readers(): Promise<readonly Reader[] | undefined> {
     const names = await this.#channelNames();
     if (names === undefined) return undefined;
-    const formats = new Map<string, number | undefined>();
+    const formats = new Map<string, number>();
     for (const name of names) {
       const [, format, registered] = /^#format:(\d+):(.+)$/.exec(name) ?? [];
       if (registered !== undefined) formats.set(registered, Number(format));
-      // An API process subscribes for its HTTP agents, which read nothing themselves.
-      else if (!name.startsWith('#') && keepsStoreConnection(name) && !formats.has(name)) formats.set(name, undefined);
     }
-    return [...formats.keys()].sort().map((name) => ({ name, format: formats.get(name) }));
+    return [...formats.keys()].sort().map((name) => ({ name, format: formats.get(name)! }));
   }
 
   /**
@@ -82,7 +74,7 @@ export class FormatStore {
     for (const reader of readers) this.#seen.set(reader.name, { ...reader, at });
     for (const [name, seen] of this.#seen) if (seen.at <= since && !leased.has(name)) this.#seen.delete(name);
     const names = new Set([...this.#seen.keys(), ...leased]);
-    return [...names].filter((name) => (this.#seen.get(name)?.format ?? 1) < format).sort();
+    return [...names].filter((name) => (this.#seen.get(name)?.format ?? 0) < format).sort();
   }
 
   /** The agents and managers with a lease, whether or not they are connected. HTTP and bus-only agents read nothing. */

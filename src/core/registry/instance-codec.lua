@@ -8,10 +8,8 @@ local function is_http_agent(instance) return string.sub(instance, 1, 5) == 'htt
 -- The replicas of an HTTP agent share its id. -> that id | nil: it is no HTTP agent
 local function http_agent_of(instance) return string.match(instance, '^http:(.*)%-%w+$') end
 
--- '<capacity>.0 <instance>'. A bus-only agent has '.00', without which release 0.6 assumes that it starts tasks unasked.
-local function encode_offer(capacity, instance)
-  return capacity .. (is_bus_only(instance) and '.00 ' or '.0 ') .. instance
-end
+-- '<capacity> <instance>'. A stored capacity may end in '.0' or '.00'.
+local function encode_offer(capacity, instance) return capacity .. ' ' .. instance end
 
 -- -> the capacity and the instance
 local function decode_offer(offer)

@@ -24,51 +24,50 @@ async function connection(url = sharedRedisUrl()): Promise<Redis> {
   return opened.at(-1)!;
 }
 
-/** All that a released client leaves in Redis. */
-async function releasedClient(name: string): Promise<Redis> {
+/** All that a client without PostgreSQL leaves in Redis. */
+async function connectedClient(name: string): Promise<Redis> {
   const redis = await connection();
-  await redis.subscribe(keysFor(w.keyPrefix).instanceChannel(name));
+  await redis.subscribe(keysFor(w.keyPrefix).formatChannel(2, name));
   return redis;
 }
 
-it('names released processes, and those without PostgreSQL, each with its remedy', async () => {
+it('names the processes without PostgreSQL', async () => {
   const { formats } = w.client.instance.ports;
   // PostgreSQL is connected to on first use.
   await w.connect('shop', { MUSTER_POSTGRES_URL: 'postgres://muster@127.0.0.1:1/muster' });
-  await releasedClient('billing-abc123');
   const { id } = w.client.instance;
-  expect(await formats.behind(3)).toEqual(['billing-abc123', id]);
-  expect(await formats.behind(2)).toEqual(['billing-abc123']);
+  expect(await formats.behind(3)).toEqual([id]);
+  expect(await formats.behind(2)).toEqual([]);
   expect(formatProblems(await formats.readers(), false).map(({ cause }) => cause)).toEqual([
-    'billing-abc123 runs an earlier version',
     `${id} started without MUSTER_POSTGRES_URL`,
   ]);
 });
 
-it('does not count an HTTP agent, on whose channel an API process listens', async () => {
-  await releasedClient('http:pager-abc123');
-  expect(await w.client.instance.ports.formats.behind(2)).toEqual([]);
+it('does not count an HTTP agent, which has a lease but reads nothing', async () => {
+  const { agents, formats } = w.client.instance.ports;
+  await agents.beat('http:pager-abc123', 60_000);
+  expect(await formats.behind(2)).toEqual([]);
 });
 
 it('reports no problem in an installation without PostgreSQL', async () => {
-  await releasedClient('billing-abc123');
   expect(formatProblems(await w.client.instance.ports.formats.readers(), false)).toEqual([]);
 });
 
 it('counts a disconnected process until it could have reconnected, or as long as it has a lease', async () => {
   const clock = new ManualClock();
   const formats = new FormatStore(w.redis, await connection(), keysFor(w.keyPrefix), clock);
-  const client = await releasedClient('billing-abc123');
+  const client = await connectedClient('billing-abc123');
   await w.client.instance.ports.agents.beat('manager-abc123', 60_000);
-  expect(await formats.behind(2)).toEqual(['billing-abc123', 'manager-abc123']);
+  const { id } = w.client.instance;
+  expect(await formats.behind(3)).toEqual(['billing-abc123', id, 'manager-abc123'].sort());
   client.disconnect();
   await eventually(
     () => formats.readers(),
     (readers) => readers?.length === 1,
   );
-  expect(await formats.behind(2)).toEqual(['billing-abc123', 'manager-abc123']);
+  expect(await formats.behind(3)).toEqual(['billing-abc123', id, 'manager-abc123'].sort());
   await clock.advance(RECONNECT_MS);
-  expect(await formats.behind(2)).toEqual(['manager-abc123']);
+  expect(await formats.behind(3)).toEqual([id, 'manager-abc123'].sort());
 });
 
 it('holds every format back if its Redis user may not list the processes', async () => {

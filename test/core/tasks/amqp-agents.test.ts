@@ -1,6 +1,5 @@
 // Bus-only agents under generated work, judged by the handler calls that they make.
 import * as fc from 'fast-check';
-import { startManager } from '../../../src/app/manager/manager.js';
 import { sleep } from '../../../src/base/time/clock.js';
 import { agentCard } from '../../../src/core/registry/contract.js';
 import { isFinal } from '../../../src/core/tasks/contract.js';
@@ -183,20 +182,6 @@ describe('an agent that does not ask', () => {
     await fleet.advance(1000);
     expect(await agents.find('old')).toBeUndefined();
     expect(problems(fleet)).toEqual([remedy]);
-    await fleet.close();
-  });
-
-  it('keeps a manager from starting while it is online', async () => {
-    const { fleet, client, pass } = await open();
-    const { ports, config } = client.instance;
-    const start = () => fleet.until(startManager(ports, config, 0, async () => undefined));
-    await store(fleet);
-    await expect(start()).rejects.toMatchObject({
-      code: 'INVALID_CONFIG',
-      message: expect.stringMatching(/without asking: old\..*"asks_to_start": true/),
-    });
-    await pass(MINUTE);
-    await fleet.until((await start()).stop());
     await fleet.close();
   });
 

@@ -120,7 +120,7 @@ it('lets a large cancellation finish before it sweeps, and so republishes none o
   expect(publish).not.toHaveBeenCalled();
 });
 
-it('keeps the queues of an agent that joined without reserving them, as earlier versions do', async () => {
+it('keeps the queues of an agent that joined without reserving them, as after a lost lease', async () => {
   const { ports, unused, told, until } = stage();
   const { bus, agents } = ports;
   await bus.declare(baseTopology(PREFIX));

@@ -150,8 +150,7 @@ local function invite_or_join_lane(id, task, is_new)
       return true
     end
   end
-  -- Versions before 0.2 need the age of every task in a lane.
-  redis.call('HSET', KEY.task(id), TASK.lane, task.lane, TASK.limited_at, task.limited_at or task.submitted_at)
+  redis.call('HSET', KEY.task(id), TASK.lane, task.lane)
   if place then
     wait_as_head(id, task, place, is_new)
   else

@@ -271,17 +271,10 @@ local function admit(key, budget, ready)
   return budget
 end
 
--- Removes what the limit held for lenders that did not come back in time, and the invitations of tasks that processes of
--- release 0.1 started or ended without withdrawing them.
+-- Removes the expired invitations of tasks that are not ready, such as lenders that did not come back in time.
 local function drop_void_invitations(key)
   for id, invitation in pairs(invitations_of(key)) do
-    local state = invitation.ends <= now and (redis.call('HGET', KEY.task(id), TASK.state) or '')
-    if state and state ~= 'ready' then
-      local has_started = invitation.route ~= ASKED
-        and invitation.route ~= KEPT
-        and (state == 'running' or state == 'completed')
-      if has_started then take_slot(key, id, invitation.weight) end
-      if has_started and state ~= 'running' then free_slot(id, key) end
+    if invitation.ends <= now and redis.call('HGET', KEY.task(id), TASK.state) ~= 'ready' then
       withdraw_invitation(key, id)
     end
   end

@@ -170,9 +170,7 @@ end
 local function is_recovering() return read_recovery().ends_at > now end
 
 -- Whether a ticket predates the last recovery and its instance has not confirmed it. Tasks are repaired separately
--- (rewind.ts, lost-claims.ts). Processes before format 2 store no recovery number and never confirm, so their
--- tickets count until their lease expires. Task-owned tickets store no number either, because the task may be
--- suspended.
+-- (rewind.ts, lost-claims.ts). Task-owned tickets store no recovery number, because the task may be suspended.
 local function is_unconfirmed(t) return not t.together and t.recovery and tonumber(t.recovery) < read_recovery().number end
 
 -- ms when the lease of an instance expires | 0
@@ -197,9 +195,6 @@ local function notify_owner(t, notice, at)
   redis.call('ZADD', KEY.suspended, 'XX', digits(now), t.task)
   log_ticket(t.task, notice.ticket, at)
 end
-
--- Changes the revision that tasks with many locks poll (revision.lua).
-local function count_revocation() redis.call('HINCRBY', KEY.lockRecovery, RECOVERY.revoked, 1) end
 
 local function schedule_check(lock) redis.call('ZADD', KEY.lockChecks, 'NX', digits(now + CHECK_MS), lock) end
 
@@ -263,8 +258,6 @@ local function has_waited_too_long(t) return not t.token and t.wait_ends_at and 
 local function end_ticket(ticket, t, why)
   forget_ticket(ticket, t)
   if not is_owned(t) then return end
-  -- A process before release 0.4 may have forced it.
-  if t.forced then count_revocation() end
   local at = has_waited_too_long(t) and t.wait_ends_at or digits(now)
   redis.call('HSET', KEY.lockTicket(ticket), TICKET.ended, t.ended or cjson.encode(why), TICKET.ended_at, at)
   redis.call('SADD', KEY.locksOfTask(t.task), ticket)

@@ -12,10 +12,7 @@ local agent, instance = unpack(ARGV, 4, 5)
 if redis.call('HEXISTS', KEY.owners, instance) == 0 then return 0 end
 for i = 6, #ARGV, 4 do
   local capability, slots, urgent, prefetch = unpack(ARGV, i, i + 3)
-  -- Versions before 0.2 would assign tasks without applying the limits that the agent declares.
-  if redis.call('HEXISTS', KEY.limitDeclarations(capability), agent) == 0 then
-    local opening = { instance = instance, slots = slots, urgent = urgent, prefetch = prefetch }
-    redis.call('HSET', KEY.openings(capability), agent, opening_codec.encode(opening))
-  end
+  local opening = { instance = instance, slots = slots, urgent = urgent, prefetch = prefetch }
+  redis.call('HSET', KEY.openings(capability), agent, opening_codec.encode(opening))
 end
 return 1

@@ -7,7 +7,6 @@
 -- Reply, per task: {id, death number starting at 1, 1 if it is retired | 0}
 
 -- @include core/queue/task/prelude
--- @include core/queue/task/run-indexes
 
 local max = tonumber(ARGV[4])
 local burying = KEY.burying
@@ -17,10 +16,8 @@ for i = 5, #ARGV do
   redis.call('ZADD', burying, 'XX', now + DISPATCH_MS, publishing)
 end
 for _, id in ipairs(redis.call('ZRANGEBYSCORE', burying, '-inf', now, 'LIMIT', 0, max)) do
-  local task = HMGET(KEY.task(id), TASK.state, TASK.deaths, TASK.retired_by, TASK.in_run, TASK.capability)
+  local task = HMGET(KEY.task(id), TASK.state, TASK.deaths, TASK.retired_by)
   if task.state == 'dead' then
-    -- An agent of 0.6.0 has not done this.
-    index_outcome(id, task, true)
     redis.call('ZADD', burying, now + DISPATCH_MS, id)
     found[#found + 1] = { id, tonumber(task.deaths) or 1, task.retired_by and 1 or 0 }
   else

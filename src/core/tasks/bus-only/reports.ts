@@ -51,7 +51,7 @@ const DEFERRED_KEY = 'deferred';
 const MISSED = 3;
 const ACCEPTED = { status: 'accepted' } as const;
 
-export const HOW_TO_ASK =
+const HOW_TO_ASK =
   "set \"asks_to_start\": true in its card, report task.started with the message as 'delivery', and run the task only if the response is 'accepted' (docs/integrations/protocol.md#writing-an-agent)";
 
 /** Identifies a claim without a start request, as when Redis has lost the start. */

@@ -2,9 +2,7 @@
 // depend on how many are unfinished.
 //
 // Invariant: after update(), no followed task had ended before the call unless endOf() says so. The store logs each
-// end atomically, and reports a gap in that log. Agents of release 0.2 and earlier do not write the log, nor does any
-// release before 0.4 for other waits than tasks: their notices, and a periodic read of all unfinished tasks, stand in
-// for it.
+// end atomically, and reports a gap in that log.
 
 import { Memoized } from '../../../base/async/memoized.js';
 import { Cache } from '../../../base/cache.js';
@@ -16,10 +14,6 @@ import type { Host } from './host.js';
 
 /** The tasks per call of the store. */
 const PAGE_SIZE = 500;
-/** The interval of the periodic read grows with the number of tasks, so that its cost per second is constant. */
-const REREAD_MS_PER_TASK = 200;
-/** A longer time between two updates is a suspension. */
-const MAX_PAUSE_MS = 5000;
 const UNFINISHED = Number.POSITIVE_INFINITY;
 const CACHE_LIMITS = { maxBytes: 32 * 1024 * 1024, maxAgeMs: 60_000 };
 const SUSPENDED_LIMITS = { ...CACHE_LIMITS, maxAgeMs: MAX_CACHED_MS };
@@ -48,8 +42,6 @@ export class FollowedTasks {
   readonly #doubted = new Set<string>();
   readonly #changes: string[] = [];
   #cursor: string | undefined;
-  #rereadAt: number;
-  #updatedAt = 0;
   #isWoken = false;
   /** The last update found a wake-up in the log, which the task store may report only afterwards. */
   #hasLoggedWake = false;
@@ -67,7 +59,6 @@ export class FollowedTasks {
     this.#instance = instance;
     this.#reader = reader;
     this.#attempt = attempt;
-    this.#rereadAt = instance.ports.clock.monotonic();
   }
 
   /** By the clock of the task store. Infinity: the task is unfinished. undefined: it is not followed, or not stored. */
@@ -105,17 +96,13 @@ export class FollowedTasks {
   }
 
   async #update(ids: readonly string[]): Promise<void> {
-    const { clock, tasks } = this.#instance.ports;
+    const { tasks } = this.#instance.ports;
     cacheOf(this.#instance).set(this.#attempt, this, this.#ends.size * TASK_BYTES);
     for (const [prefix, subscription] of Object.entries(subscriptionsOf(this.#instance)))
       if (ids.some((id) => id.startsWith(prefix))) await subscription.get();
-    // While the task is suspended, the store watches its targets.
-    this.#rereadAt += Math.max(0, clock.monotonic() - Math.max(this.#updatedAt, this.#rereadAt) - MAX_PAUSE_MS);
-    this.#updatedAt = clock.monotonic();
     let isWakeUnlogged = this.#isWoken && !this.#hasLoggedWake;
     this.#isWoken = false;
     this.#hasLoggedWake = false;
-    if (clock.monotonic() - this.#rereadAt > this.#ends.size * REREAD_MS_PER_TASK) this.#doubtUnfinished();
     for (const id of ids) if (!this.#ends.has(id)) this.#doubted.add(id);
     let unread = [...this.#doubted];
     do {
@@ -142,7 +129,6 @@ export class FollowedTasks {
   }
 
   #doubtUnfinished(): void {
-    this.#rereadAt = this.#instance.ports.clock.monotonic();
     for (const [id, end] of this.#ends) if (end === UNFINISHED) this.#doubted.add(id);
   }
 

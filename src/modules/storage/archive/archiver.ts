@@ -28,7 +28,6 @@ function archiver({ ports, config, emitter }: ArchiveHost, archive: Archive): Se
       ports.retention.policy(),
       ports.formats.behind(ARCHIVE_FORMAT),
     ]);
-    // Versions before 0.2 do not report the end of a run, so the runs are found again once they have left.
     const isOn = afterMs < tasksMs && behind.length === 0;
     const isBehind = await archive.watchEnds(isOn ? WATCH_MS : 0, afterMs);
     if (!isOn || !(await ports.recovery!.isComplete({ exceptLetters: true }))) return INTERVAL_MS;

@@ -146,7 +146,6 @@ const READ_ONLY: readonly KeyName[] = ['epoch', 'pauses', 'blobLocation', 'memor
 const CHANNELS: readonly KeyName[] = [
   'instanceChannel',
   'formatChannel',
-  'countingChannel',
   'registryChannel',
   'breakerChannel',
   'lockChannel',

@@ -3,7 +3,7 @@
 import * as fc from 'fast-check';
 import type { Redis } from 'ioredis';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
-import { RECOVERY, TICKET } from '../../../../src/core/policies/locks/keys.js';
+import { RECOVERY } from '../../../../src/core/policies/locks/keys.js';
 import { LockStore } from '../../../../src/core/policies/locks/redis-store.js';
 import { embeddedRedis } from '../../../support/embedded.js';
 import { testSeeds } from '../../../support/seeds.js';
@@ -106,25 +106,6 @@ it('uses the Redis clock by default', async () => {
   expect(answer.outcome === 'held' && Math.abs(answer.token / 1000 - answer.now)).toBeLessThan(2);
   await store.release('client-aaaaaa', ['t']);
   await redis.del(keys.instances, keys.lockNumber, keys.lockRecovery);
-});
-
-it("keeps a lock held by an earlier version's process after a Redis restart", async () => {
-  const keys = testKeys();
-  const clock = new ManualClock();
-  const store = new LockStore(redis, subscriber, keys, { now: () => clock.now() });
-  const question = { lock: 'env:a', mode: 'exclusive', leaseMs: LEASE, priority: 2, within: [], waits: false } as const;
-  const ask = (instance: string) => store.acquire({ ...question, instance, ticket: instance });
-  expect(await ask('old-aaaaaa')).toMatchObject({ outcome: 'held' });
-  // That version does not store this field, and renews its lease without reasserting its locks.
-  await redis.hdel(keys.lockTicket('old-aaaaaa'), TICKET.recovery.stored);
-  await redis.hset(keys.lockRecovery, RECOVERY.history.stored, 'another', RECOVERY.process.stored, 'another');
-  expect(await ask('new-bbbbbb')).toMatchObject({ outcome: 'busy', recoversAt: expect.any(Number) });
-  clock.advance(LEASE * 2);
-  await redis.zadd(keys.instances, clock.now() + LEASE, 'old-aaaaaa');
-  await store.sweep();
-  expect(await ask('new-bbbbbb')).toMatchObject({ outcome: 'busy' });
-  expect((await store.find('env:a'))!.holders).toMatchObject([{ instance: 'old-aaaaaa' }]);
-  await redis.del(await redis.keys(`${keys.prefix}*`));
 });
 
 if (isRealRedis())

@@ -34,13 +34,13 @@ export interface Choice {
 /** Unless a manager refreshes the learned costs within this time, routing falls back to the least loaded agent. */
 const LEARNED_MS = 60_000;
 
-/** As reserve.lua reads it. The second line has no spaces, so that the script of a version before 0.4 ignores it. */
+/** As learned.lua reads it. */
 function learnedText({ share, costs, byLabel }: Learned): string {
   if (share === 'off') return share;
   const own = [share, ...[...costs].flat()].join(' ');
   if (byLabel === undefined) return own;
   const values = Object.fromEntries([...byLabel.values].map(([value, learned]) => [value, learnedText(learned)]));
-  return `${own}\n${jsonForLua({ label: byLabel.label, values }).replaceAll(' ', '\\u0020')}`;
+  return `${own}\n${jsonForLua({ label: byLabel.label, values })}`;
 }
 
 /** Methods reject with STORE_UNAVAILABLE, and are safe to retry. */
