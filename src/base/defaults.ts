@@ -1,5 +1,4 @@
-// The option, setting and card field `defaults`. The manual of release 0.6.0 tells users to set it to '0.3', which is
-// Muster's only behaviour.
+// The option, setting and card field `defaults`. Its only value, '0.3', has no effect.
 import { z } from 'zod';
 
 /** The only value of the option `defaults`. */

@@ -1,7 +1,7 @@
 // Lets the services of a manager rest while they have no work.
 //
 // A service finds its work in indexes, and Redis deletes an index that is empty. So while none of its indexes exists,
-// an iteration would do nothing. Writers need not announce work, which those of 0.6.0 would not do.
+// an iteration would do nothing. Writers need not announce work.
 import type { Iteration } from '../base/async/service.js';
 import type { CoreKeys } from './catalog.js';
 

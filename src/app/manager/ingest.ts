@@ -106,7 +106,7 @@ class Ingest implements Service {
 
   /** Returns undefined for a message that is left to the agent that takes it. */
   #read(message: IncomingMessage): TaskToClaim | undefined {
-    // Versions before 0.2 do not mark their own messages for the broker.
+    // Muster's own messages that were queued before 0.2 lack the mark that keeps them from the tap.
     if (message.appId === 'muster') return undefined;
     try {
       const decoded = decodeTask(message, { maxPayload: this.#instance.config.MUSTER_MAX_PAYLOAD });

@@ -1,4 +1,4 @@
-// Finds the capabilities that may have queues, for fleets whose older agents did not record when they last needed them.
+// Finds the capabilities that may have queues, including those of which Redis does not record when they were last needed.
 // The names come from completed tasks, dead letters and registered agents, and from RabbitMQ's management API if
 // MUSTER_MANAGEMENT_URL is set.
 

@@ -211,8 +211,8 @@ export class UnusedQueues {
       // Expect only this consumer. Zero means that the queue did not report real counts. Two means that an agent is
       // using it, and may hold an unsettled message.
       isUnused = late.length === 0 && states.every((state) => state?.messages === 0 && state.consumers === 1);
-      // An agent older than format 1 may fetch single messages without a consumer, and does not wait for the end of a
-      // removal.
+      // An agent that rejoins after a lost lease does not wait for the end of a removal, and may fetch single messages
+      // without a consumer.
       if (isUnused && (await this.#isInUse(capability))) isUnused = false;
     } finally {
       await Promise.all(consumers.map((consumer) => consumer.cancel()));

@@ -1,5 +1,5 @@
 #!lua flags=allow-oom
--- Maintains and reads the index of API keys by tenant. Restorations and versions before 0.3 add keys without it, which
+-- Maintains and reads the index of API keys by tenant. It lacks restored keys and those stored before 0.3, which
 -- the number of keys reveals: a key is never deleted, and keeps its scope.
 --
 -- ARGV: the hash of all records, the index, and then "add", id | "read", tenant

@@ -158,7 +158,7 @@ export class RedisJournal implements Journal, Chain {
         this.#redis.xrange(journal, '-', '+', 'COUNT', 1),
       ]),
     );
-    // Versions before 0.2 trim a full journal without recording it.
+    // A full journal that was trimmed before 0.2 has no record of that.
     const first = length >= this.#maxEntries ? readPlace(oldest?.[1][1] ?? '')?.n : undefined;
     return Math.max(Number(recorded), (first ?? 1) - 1);
   }

@@ -1,5 +1,4 @@
-// Redis keys of the outbox. They start with 'budget:' because Redis users that version 0.1 created may write only
-// the key families of that version.
+// Redis keys of the outbox.
 import { key } from '../../base/redis/keys.js';
 
 export const ledgerKeys = {

@@ -51,13 +51,12 @@ export const capabilityRecord = z.looseObject({
   }),
   expose: exposure.optional(),
   untrusted: untrustedGuard.optional(),
-  // Not a value of `untrusted`, because agents of format 3 take every such value for a guard.
   accepts_untrusted: z.boolean().optional().meta({
     description: 'Without a guard, it runs even the untrusted work that another handler or a model has read.',
   }),
   workflow_versions: z.array(z.string()).optional().meta({
     description:
-      'The versions of a workflow that the agent can continue, the current one first. Absent for other capabilities, and if Muster before 0.2 runs the agent.',
+      'The versions of a workflow that the agent can continue, the current one first. Absent for other capabilities.',
   }),
 });
 export type CapabilityRecord = z.infer<typeof capabilityRecord>;
@@ -90,7 +89,7 @@ export const agentCard = z.looseObject({
     description:
       'How an HTTP agent receives requests. claim: it polls for them. push: the API posts them to `<base_url>/agent-request`. Default: push with a `base_url`, otherwise none.',
   }),
-  // A record is a card too, and release 0.6.0 stores either level.
+  // A record is a card too, and one stored by release 0.6.0 has either level.
   defaults: (defaultsOption as z.ZodType<StoredLevel, StoredLevel>).optional().meta({ description: 'Has no effect.' }),
   asks_to_start: z.boolean().optional().meta({
     description:

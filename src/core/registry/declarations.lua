@@ -36,7 +36,7 @@ local function declare_limits(capability, agent, text)
   end
   local stored, texts = redis.call('HGETALL', own), {}
   for i = 1, #stored, 2 do
-    -- A version before 0.2 deregisters an agent without removing its declaration.
+    -- The declaration may remain of an agent that release 0.1 has deregistered.
     if redis.call('HEXISTS', offers, stored[i]) == 1 then
       texts[#texts + 1] = stored[i + 1]
     else

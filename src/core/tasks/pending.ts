@@ -74,7 +74,7 @@ export class PendingTasks {
   /** For an id that the store did not have. A task outside `scope` counts as missing. */
   async locate(id: string, scope?: Scope): Promise<Whereabouts> {
     const found = RUN_PATTERN.test(id) ? await this.#search.find(id) : undefined;
-    // The relay of release 0.4 does not announce itself.
+    // A row of this process may have been stored by a relay that is no longer listed.
     if (found === undefined && !this.#written.has(id)) return 'nowhere';
     if ((await this.#inStore(id, scope)) === 'stored') return 'stored';
     if (found?.waiting.some((row) => row.id === id && covers(scope ?? {}, row.tenant, row.capability))) return 'outbox';

@@ -13,7 +13,7 @@ export type StartAgent = (client: Client, offers: readonly Offer[], concurrency:
 export function codeOf(startAgent: StartAgent, offers: readonly Offer[], { needsWorkflow = true } = {}): Code {
   const workflows = new Map<string, Offer>();
   for (const offer of offers.filter(({ record }) => record.tags.includes(WORKFLOW_TAG))) {
-    // A plain handler with that tag, or the engine of a version before 0.2, would run its steps.
+    // A plain handler with that tag would run its steps.
     if (offer.record.workflow_versions === undefined)
       throw NotSupported(
         `'${offer.name}' was not defined by workflow() of this release of Muster, so its steps cannot be withheld`,

@@ -28,7 +28,7 @@ export async function standingsOf(
 ): Promise<Standing[]> {
   const judge = async ({ task, root, position }: Positioned): Promise<Standing> => {
     if (task === undefined) return {};
-    // Versions before 0.3 index no position.
+    // A dead letter indexed before 0.3 has no position.
     const isUnplaced = position === undefined && root !== undefined;
     return findStanding(ancestry, task, isUnplaced ? positionIn(task, await stores.tasks.body(task)) : position);
   };

@@ -45,7 +45,7 @@ export async function exportLetters(
     const body = await withInput(deps, letter, stored);
     const text = body.toString();
     const isText = Buffer.from(text).equals(body);
-    // The message has these two fields, and versions before 0.2 reject a line with them.
+    // The message has these two fields.
     const { tenant: _, published_as: _published, ...portable } = letter;
     const line: ExportedLetter = {
       letter: portable,

@@ -51,7 +51,7 @@ def task_row(transport: MarkedTransport, parent: str | None, body: Mapping[str, 
         raise InvalidInput(f"{capability!r} is not a capability. Next: use lower-case letters, digits, '-' and '_'.")
     _check_options(json.loads(dumps(options)))
     if key is not None and not origin.keys() & {"parent", "payer"}:
-        # A manager of release 0.6.0 refuses an unknown field, except within `traceparent`.
+        # Managers read the source id from `traceparent`.
         origin["traceparent"] = {**trace_headers(), "source_id": key}
     id = uuid.uuid4().hex if key is None else _id_of_key(key, options.get("tenant") or origin.get("tenant"))
     if (attempt := current_attempt.get()) is not None and not attempt.has_ended:

@@ -1,6 +1,5 @@
-// Redis keys of chunks and log lines. They are named like `once` and the channel of an instance, because Redis users
-// that version 0.1 created may use only the key families of that version.
-// Records are in sorted sets, because such users of agents and clients lack the stream commands.
+// Redis keys of chunks and log lines. They are named like `once` and the channel of an instance.
+// Records are in sorted sets, because the Redis users of agents and clients lack the stream commands.
 import { defineHash, number, text, time } from '../../../base/redis/fields.js';
 import { key } from '../../../base/redis/keys.js';
 

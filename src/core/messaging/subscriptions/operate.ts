@@ -51,7 +51,7 @@ export async function listSubscriptions({ ports, config }: CoreInstance): Promis
   return states;
 }
 
-/** The index lacks a subscription whose subscribers have a version before 0.4, so the broker decides. */
+/** The index lacks a subscription that last ran before 0.4, so the broker decides. */
 async function findSubscription({ ports, config }: CoreInstance, name: string): Promise<SubscriptionState> {
   const stored = (await ports.subscriptions.list()).find((one) => one.name === name) ?? { name, patterns: [] };
   const [state] = await statesOf([stored], config.MUSTER_PREFIX, ports.clock.now(), inspecting(ports));

@@ -35,7 +35,7 @@ export interface Backlog {
   readonly groups: readonly BacklogGroup[];
   /** Groups beyond MAX_GROUPS were left out. */
   readonly isMore: boolean;
-  /** A version before 0.5 has changed tasks since a manager last repaired the index. */
+  /** The index disagrees with the tasks, as with those stored before 0.5, until a manager repairs it. */
   readonly isOutdated: boolean;
 }
 

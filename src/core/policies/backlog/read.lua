@@ -1,5 +1,5 @@
 #!lua flags=no-writes
--- Reads the backlog index, and compares its totals with the indexes that every version maintains.
+-- Reads the backlog index, and compares its totals with the ready sets and timers.
 --
 -- ARGV[4..]: the maximum number of groups, and of ready tasks to read if the index is out of date
 -- Reply: 1 if groups were left out | 0, 1 if the index is out of date | 0,
@@ -53,7 +53,7 @@ local function sample_ready()
   return sampled
 end
 
--- Until a manager has caught up with writes of a version before 0.5, the ready tasks themselves are the better source.
+-- Until a manager has indexed the tasks stored before 0.5, the ready tasks themselves are the better source.
 if is_outdated then
   for name, group in pairs(groups) do
     if ready <= max_sampled and (group.kind == 'ready' or group.kind == 'withheld') then groups[name] = nil end

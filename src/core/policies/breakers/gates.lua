@@ -11,7 +11,7 @@
 -- @include core/queue/task/common
 
 local NEVER = math.huge
--- Resuming a capability or changing a breaker makes the gate due, unless a version before 0.2 does it.
+-- A fallback: resuming a capability or changing a breaker makes the gate due immediately.
 local GATE_CHECK_MS = 5000
 -- While a probe is due: the interval of checks for a ticket whose task has ended or is waiting again. Likewise for seats.
 local TICKET_CHECK_MS = 1000

@@ -1,5 +1,4 @@
-// Redis keys of costs. They start with 'budget:' because the script of a budget writes them, and Redis users that
-// version 0.1 created may write only the key families of that version.
+// Redis keys of costs. They start with 'budget:' because the script of a budget writes them.
 import { key } from '../../../base/redis/keys.js';
 
 export const costKeys = {

@@ -29,7 +29,6 @@ export const limitKeys = {
     (limit: string) => `resumed:${limit}`,
     'zset per limit; task id -> class * 1e13 + ms when it resumed; limited tasks that need a slot but no rate token',
   ),
-  // Named after `turns`, so that Redis users created by a version before 0.2 have access.
   lane: key(
     (lane: string) => `turns:lane:${lane}`,
     'zset per class, tenant, capability and combination of limits and locks; task id -> ms when it began waiting, or -1 for the head; limited tasks',

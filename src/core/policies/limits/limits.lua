@@ -194,7 +194,7 @@ local function give_turn(id, task, key, ready, line)
   lazy.place_ready(id, task, ready)
 end
 
--- Versions before 0.2 record only in `resumed` that a task with one limit needs no tokens.
+-- For a task with one limit that was stored before 0.2, only `resumed` records that it needs no tokens.
 local function read_waiting(id, key)
   local task = read_task(id)
   if waits_at_limit(task, key) and not task.resumes and read_limit(key).tokens and is_resumed(key, id) then

@@ -21,8 +21,8 @@ export function lockSweeper({ ports, emitter }: CoreInstance): Service {
 }
 
 /**
- * Releases locks that finished tasks still hold. This happens if a version before 0.2 finished the task, or the
- * task is in a different partition from the locks.
+ * Releases locks that finished tasks still hold. This happens if the task is in a different partition from the
+ * locks, or finished before 0.2.
  */
 export function leftLocks(instance: CoreInstance): Service {
   const { ports, emitter } = instance;

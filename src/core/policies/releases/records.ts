@@ -1,7 +1,7 @@
 // The stored form of a release: '<firstSeenAt> <rank> <percent> <note>', and the set of its offers.
 //
 // These values belong to its first service, and a further service starts with a copy. The copies are in the field
-// `services` of the note, where versions before 0.5 ignore them, and where their promotions replace them.
+// `services` of the note.
 import type { ReleaseRecord } from './store.js';
 
 /** Follows a capability in the offers, once another agent could take its work after a rollback. */

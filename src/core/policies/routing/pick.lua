@@ -85,7 +85,7 @@ local function is_skipped(request, id, task, list)
   return reason ~= nil and reason ~= 'unfit'
 end
 
--- A version before 0.4 changes a task without updating its entry.
+-- An entry may be stale, as for a task that was changed before 0.4.
 local function is_pickable(request, task, list)
   local is_due = task.state == 'retrying' and task.due_at and tonumber(task.due_at) <= now
   if task.state ~= 'ready' and not is_due or task.priority ~= request.class then return false end

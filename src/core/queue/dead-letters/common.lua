@@ -31,7 +31,7 @@ local function is_indexed(id, died_at)
   return score and tonumber(score) == tonumber(died_at)
 end
 
--- Tenants are stored apart from the JSON, since versions before 0.2 rejected exports with unknown fields.
+-- Tenants are stored apart from the JSON.
 -- -> the time of death for which a tenant is recorded, and that tenant | ''; nil if nothing is recorded
 local function recorded_tenant(id)
   local entry = redis.call('HGET', KEY.letterTenants, id)

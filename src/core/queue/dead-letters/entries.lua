@@ -1,7 +1,7 @@
 -- The indexes and counts that are derived from dead letters. entries.ts describes the entries of one.
 --
--- Invariant: they are the sum of the entries in KEY.letterEntries. 0.6.0 adds and removes dead letters without
--- their entries, which load.lua detects.
+-- Invariant: they are the sum of the entries in KEY.letterEntries. Dead letters that were added or removed before
+-- 0.7 have missing or stale entries, which load.lua detects.
 
 -- @include core/queue/task/common
 -- @include names

@@ -192,7 +192,7 @@ export class RedisDeadLetterStore implements DeadLetterStore {
     return callStore('linkedRuns', () => this.#redis.smembers(this.#keys.linkedRuns));
   }
 
-  /** The newest are read too, since the numbers are equal if 0.6.0 has replaced one dead letter with another. */
+  /** The newest are read too, since the numbers are equal if one entry is missing and another is stale. */
   async #checkEntries(): Promise<void> {
     const newest = await callStore('letters', () => this.#redis.zrevrange(this.#keys.letters, 0, SPOT_CHECKS - 1));
     if ((await this.#read(newest.length === 0 ? [''] : newest)).hasWrongEntries) await this.recount();
@@ -257,7 +257,7 @@ export class RedisDeadLetterStore implements DeadLetterStore {
     const { letters, letterTenants } = this.#keys;
     const check = (ids: readonly string[]) => this.#run<[unknown: string[], difference: number]>('checkTenants', ids);
     const newest = (last: number) => callStore('letters', () => this.#redis.zrevrange(letters, 0, last));
-    // Counts alone are equal if version 0.1 has removed one dead letter and added another.
+    // Counts alone are equal if one tenant is missing and another is stale.
     const [unknown, difference] = await check(await newest(BATCH - 1));
     if (unknown.length === 0 && difference === 0) return;
     const scan = (cursor: string) =>

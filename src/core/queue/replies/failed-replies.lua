@@ -10,7 +10,7 @@ local max, id = tonumber(ARGV[4]), ARGV[5]
 local found = {}
 
 local function add(entry, problem)
-  -- A manager of release 0.6.0 removes only the request.
+  -- The problem may remain of a request that release 0.6.0 has removed.
   if not problem or not redis.call('ZSCORE', KEY.replies, entry) then return end
   local _, request = decode_task_entry(entry)
   found[#found + 1] = { request, problem }

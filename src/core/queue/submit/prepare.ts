@@ -175,7 +175,7 @@ export function differingFields(stored: string, again: NewTask, stated: Stated):
     given.tenant = known.tenant;
   // A default priority depends on the parent, the routing key and the version that stored the task.
   if (stated.priority === undefined) given.priority = known.priority;
-  // Versions before 0.5 store a published task without its address, and with the keys that its publisher wrote.
+  // A published task stored before 0.5 lacks its address, and has the keys that its publisher wrote.
   if (stated.assigned_to === undefined && known.assigned_to === undefined) given.assigned_to = undefined;
   for (const message of [known, given]) removeTenantFromKeys(message);
   // A duration ends at another time in each submission, so it matches any stored time.

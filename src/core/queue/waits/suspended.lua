@@ -8,8 +8,7 @@
 
 -- @include core/queue/task/common
 
--- The interval at which a manager checks each suspended task, in case a target finished without a notice, as it does
--- before format 1.
+-- The interval at which a manager checks each suspended task, in case a target finished without a notice.
 local CHECK_MS = 60000
 -- It grows with the number of targets, so that the cost per second is constant.
 local CHECK_MS_PER_TARGET = 600

@@ -20,7 +20,7 @@ export async function questionsOf(tasks: Store, task: Task, now: number): Promis
   const { id, status, waiting_for: targets } = task;
   if (isFinal(status)) return [];
   if (status === 'blocked') return targets.includes(APPROVAL) ? [startQuestion(task.risk)] : [];
-  // Agents of format 1 request an approval only by suspending the task.
+  // A task that was suspended in format 1 has no other record of its request.
   const prefix = `${APPROVAL}:`;
   const awaited = targets.flatMap((target) => (target.startsWith(prefix) ? target.slice(prefix.length) : []));
   return handlerQuestions(tasks, id, awaited, now);

@@ -81,7 +81,7 @@ if task.state ~= 'blocked' then
     local asked = ',"asked":{"question":' .. meant[1].question .. ',"risk":' .. meant[1].risk .. '}'
     local answer = '{"at":' .. NOW .. fields .. asked .. '}'
     record_decision(decision, ',"key":' .. cjson.encode(key) .. asked)
-    -- Refusals use a separate key, because format 1 agents treat any value under '#approval:' as an approval.
+    -- Refusals use a separate key, because any value under '#approval:' is an approval.
     redis.call('HSET', effects, (refuses == '1' and '#refusal:' or '#approval:') .. key, answer)
     redis.call('HDEL', effects, '#question:' .. key, '#risk:' .. key, '#schema:' .. key)
     lazy.suspended.wake(id, encode_target('approval', key), ready)

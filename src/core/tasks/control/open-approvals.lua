@@ -20,7 +20,7 @@ local function open_approvals(id, state, approval)
     return {}
   end
   local is_open_key = {}
-  -- Agents of format 1 request an approval only by suspending the task.
+  -- A task that was suspended in format 1 has no other record of its request.
   if state == 'suspended' then
     for _, target in ipairs(redis.call('SMEMBERS', KEY.open(id))) do
       local key = target_named('approval', target)

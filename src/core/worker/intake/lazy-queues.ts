@@ -104,7 +104,7 @@ export class LazyQueues {
     if (unknown.length > 0) await this.#inspect(unknown.map(({ queue }) => queue));
   }
 
-  /** Finds the queues that were declared without a notification, as by versions before 0.4. */
+  /** Finds the queues whose notification was lost, or that another program has declared. */
   async #check(): Promise<void> {
     this.#cancelCheck = undefined;
     this.#checkMs = exponentialMs(this.#checkMs, MAX_CHECK_MS, 1);

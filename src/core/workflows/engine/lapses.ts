@@ -8,7 +8,6 @@ import type { Host } from './host.js';
 export function recordLapse(host: Host, wait: WaitEntry, lapse: 'expired' | 'rejected', reason: string): void {
   const { ports, emitter } = host.client.instance;
   const record = async (): Promise<void> => {
-    // Release 0.6.0 discards a decision with an action that it does not know.
     const given = { by: 'muster', action: 'task.refuse', object: host.id, reason, details: { lapse } } as const;
     // The id makes a repeated record count once.
     const decision = { ...(await decisionAbout(ports, host.id, given)), id: `${host.id} ${wait.at} ${lapse}` };

@@ -90,8 +90,7 @@ export interface StepEntry extends EncodedValue {
 export type TimedEnd = StepEntry & { readonly at: number };
 
 /**
- * A step has begun to wait, or code that records its start has begun to run. It has `step` rather than `name`, because
- * readers of format 1 take an entry of an unknown kind for the end of the step that it names.
+ * A step has begun to wait, or code that records its start has begun to run. Its step is in `step`, not in `name`.
  */
 export interface WaitEntry {
   readonly kind: 'wait';
@@ -121,7 +120,7 @@ export interface WaitEntry {
   /** Its code has ended like this, and waits for its position behind earlier completions. It does not run again. */
   readonly ended?: TimedEnd | undefined;
   /**
-   * Stored in place of `ended` for an end with files or a large result, which 0.6.0 would read without them. The result
+   * Stored in place of `ended` for an end with files or a large result. The result
    * is in the fields below, where the blob store can replace it. Progress turns them into `ended`.
    */
   readonly saved?: TimedEnd | undefined;

@@ -1,5 +1,4 @@
-// Notes are the facts in a history that are not steps. Each is stored as a field of an entry of the kind 'final', since
-// versions before 0.5 would take an entry of a new kind for the end of a step.
+// Notes are the facts in a history that are not steps. Each is stored as a field of an entry of the kind 'final'.
 import type { Follower } from './followers.js';
 import type { Mismatch } from './mismatch.js';
 import type { Reading } from './reading.js';

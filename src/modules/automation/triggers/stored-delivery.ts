@@ -49,10 +49,7 @@ const ENVELOPE_BYTES = 768;
 const UNREADABLE = 'its body cannot be read as JSON';
 const OUTCOMES = { rate: 'limited', recipient: 'waiting', outage: 'waiting', invalid: 'failed' } as const;
 
-/**
- * No agent has such a name, and no caller of the API can choose `submitted_by`. A manager of release 0.5 refuses the name
- * of a queue's delivery, whose work it would start without the headers.
- */
+/** No agent has such a name, and no caller of the API can choose `submitted_by`. */
 const submitterOf = (trigger: string, { message }: Pick<Incoming, 'message'>): string =>
   `${message === undefined ? 'trigger' : 'queue'}:${trigger}`;
 

@@ -72,7 +72,7 @@ local function expire_in(ms)
   end
 end
 
--- Decisions are final, so each action is passed only once. A later change by 0.6.0 outdates the entry.
+-- Decisions are final, so each action is passed only once. An entry older than `changed_at` is outdated.
 local function count_decided()
   local session = HMGET(SESSION_KEY, SESSION.actions, SESSION.decided)
   local actions, decided = tonumber(session.actions or 0), tonumber(session.decided or 0)

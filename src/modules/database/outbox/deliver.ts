@@ -55,7 +55,7 @@ export async function deliverRow(instance: CoreInstance, row: Row): Promise<stri
   const { reply_to: _, correlation_id: __, ...fields } = options ?? {};
   const given = { ...fields, capability, parameters: parameters ?? {}, order_key: order_key ?? undefined };
   const spec = validate(singleTaskSpec, given, 'The task');
-  // Versions before 0.5 accept these options, so they cannot be refused.
+  // Rows written before 0.5 may have these options, so they cannot be refused.
   for (const option of ['key', 'on_failure'] as const)
     if (spec[option] !== undefined)
       warnOnce(`'${option}' has no effect in the outbox; use a workflow for tasks that depend on others`);

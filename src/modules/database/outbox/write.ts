@@ -72,7 +72,7 @@ export async function submitInTransaction(
   return new TaskHandle(id);
 }
 
-/** A manager of 0.6.0 refuses a row with an unknown field, but ignores a `traceparent` that is no string. */
+/** The field `traceparent` of a row: a string, or an object that also has the extras and the source id. */
 function traceField(caller: Pick<EventOrigin, 'traceparent' | 'traceExtras'> | undefined, source_id?: string): unknown {
   const traceparent = currentTraceparent() ?? caller?.traceparent;
   const extras = currentExtras(caller?.traceExtras);

@@ -1,5 +1,4 @@
-// Redis keys of the archive. They are named like `once`, because Redis users that version 0.1 created may use
-// only the key families of that version.
+// Redis keys of the archive.
 import { key } from '../../../base/redis/keys.js';
 
 export const archiveKeys = {

@@ -140,7 +140,7 @@ async function* compensations(deps: StageDeps): Steps {
   }
 }
 
-/** The marks keep their own cursor, which versions before 0.3 read too. */
+/** The marks keep their own cursor. */
 async function* archiveMarks({ instance, partition }: StageDeps): Steps {
   while (!(await instance.ports.archives![partition]!.checkMarks())) yield { count: PAGE, cursor: 'marks' };
 }

@@ -1,5 +1,5 @@
 // The RabbitMQ policy with which the exchange `agent` keeps tasks for unknown agent ids. It cannot be an argument of the
-// exchange, because versions before 0.5 declare the exchange without one, and RabbitMQ would refuse their declaration.
+// exchange, because existing exchanges have none, and RabbitMQ refuses a declaration with other arguments.
 
 import { addressExchange, exchangeName } from '../../../base/bus/names.js';
 import { InvalidInput } from '../../../base/errors/errors.js';

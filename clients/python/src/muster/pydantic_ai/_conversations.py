@@ -122,7 +122,7 @@ class Conversations:
             ]
         elif self.steps.attempt.began_at_0_2 and not self._has_other_deps(start):
             recorded = [named(start.messages, start.repeats)]
-            # An agent of release 0.6.0 may continue the task, and must find the new steps too.
+            # An agent of release 0.7.0 may continue the task, and looks for the new steps under this name.
             own = own if start.keyed else recorded[0]
         else:
             return own

@@ -12,7 +12,7 @@ const SINCE_HEADER = 'x-muster-waitlisted-at';
 const ADDRESS_HEADER = 'x-muster-address';
 /** The digest of a run's ticket. Equal runs without an id are different runs, so it is random. */
 export const RUN_HEADER = 'x-muster-waitlisted-run';
-/** Managers of 0.5.0 also read this header, and return the message to its task queue. */
+/** The routing key with which the message returns to its task queue. */
 const KEY_HEADER = 'x-muster-key';
 
 /** A tenant is named by a digest, because its name can be too long, and the queue outlives its erasure. */
