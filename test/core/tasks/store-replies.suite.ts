@@ -1,5 +1,5 @@
 // TaskStore contract tests for the outbox of replies: an ending makes its reply due, and only a confirm removes it.
-import { NO_TASK, RESERVED_MS } from '../../../src/core/queue/replies/store.js';
+import { FIRST_CHECK_MS, NO_TASK, RESERVED_MS } from '../../../src/core/queue/replies/store.js';
 import { CANCEL, COMPLETE, DIE, RETENTION, type Stage } from '../../support/task-stage.js';
 
 const REQUEST = '{"queue":"a queue"}';
@@ -79,13 +79,13 @@ export function testReplies(stage: () => Stage): void {
       expect(await statuses()).toEqual(['completed']);
     });
 
-    it('owes one reply at the end of a task whose own request is repeated', async () => {
-      const { store } = stage();
+    it('checks the request of an unfinished task later', async () => {
+      const { store, world } = stage();
       await submit();
-      expect(await store.oweReply('s', REQUEST)).toEqual({ outcome: 'owed' });
+      await store.oweReply('s', REQUEST);
       expect(await reserve()).toEqual([]);
-      await stage().run('s');
-      expect(await statuses()).toEqual(['completed']);
+      world.pass(FIRST_CHECK_MS);
+      expect(await statuses()).toEqual([undefined]);
     });
 
     it('accepts no request for an unknown task', async () => {

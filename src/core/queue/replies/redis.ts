@@ -4,6 +4,7 @@ import { loadReader, loadScript } from '../../../base/redis/script.js';
 import type { TaskConnection } from '../task/connection.js';
 import {
   type FailedReply,
+  FIRST_CHECK_MS,
   MAX_BATCH_BYTES,
   MAX_FAILED,
   MAX_TRIES,
@@ -42,7 +43,7 @@ export function replyOutbox({ execute }: TaskConnection): ReplyStore {
     failedReply: async (id) => (await readFailed(id))[0],
 
     async oweReply(id, request) {
-      const isOwed = (await execute(scripts.oweReply, [id, request])) === 1;
+      const isOwed = (await execute(scripts.oweReply, [id, request, FIRST_CHECK_MS])) === 1;
       return { outcome: isOwed ? 'owed' : 'unknown' };
     },
 

@@ -6,6 +6,8 @@
 
 /** How long a manager has to publish a reserved reply. */
 export const RESERVED_MS = 10_000;
+/** When the request of an unfinished task is first checked, in case a debounced input has replaced its own. */
+export const FIRST_CHECK_MS = 10_000;
 /** The store counts no further reservations of a request. */
 export const MAX_TRIES = 1000;
 /** A batch ends with the outcome that reaches this size. */
