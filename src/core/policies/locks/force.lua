@@ -51,8 +51,7 @@ for _, ticket in ipairs(tickets) do
     if is_owned(t) then
       local why = cjson.encode({ cause = 'forced', by = by, reason = reason })
       redis.call('HSET', KEY.lockTicket(ticket), TICKET.ended, why)
-      -- Changes the revision that tasks with many locks poll (revision.lua).
-      redis.call('HINCRBY', KEY.lockRecovery, RECOVERY.revoked, 1)
+      count_revocation()
     end
     redis.call('ZADD', KEY.lockEnds, 'LT', digits(now + after_ms), ticket)
     notify_instance(t.instance, { kind = 'forced', ticket = ticket, lock = t.lock, by = by, reason = reason })

@@ -196,6 +196,9 @@ local function notify_owner(t, notice, at)
   log_ticket(t.task, notice.ticket, at)
 end
 
+-- Changes the revision that tasks with many locks poll (revision.lua).
+local function count_revocation() redis.call('HINCRBY', KEY.lockRecovery, RECOVERY.revoked, 1) end
+
 local function schedule_check(lock) redis.call('ZADD', KEY.lockChecks, 'NX', digits(now + CHECK_MS), lock) end
 
 local function leave_wait_queue(ticket, t)
@@ -258,6 +261,7 @@ local function has_waited_too_long(t) return not t.token and t.wait_ends_at and 
 local function end_ticket(ticket, t, why)
   forget_ticket(ticket, t)
   if not is_owned(t) then return end
+  if t.forced then count_revocation() end
   local at = has_waited_too_long(t) and t.wait_ends_at or digits(now)
   redis.call('HSET', KEY.lockTicket(ticket), TICKET.ended, t.ended or cjson.encode(why), TICKET.ended_at, at)
   redis.call('SADD', KEY.locksOfTask(t.task), ticket)
