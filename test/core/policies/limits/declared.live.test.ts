@@ -5,6 +5,7 @@ import { capability } from '../../../../src/core/worker/capability.js';
 import { Fleet, PLACES } from '../../../support/either-fleet.js';
 import { serving } from '../../../support/http.js';
 import { HttpAgent } from '../../../support/http-agent.js';
+import { world } from '../../../support/world.js';
 
 describe.each(PLACES)('%s', (place) => {
   let fleet: Fleet;
@@ -108,6 +109,25 @@ describe.each(PLACES)('%s', (place) => {
       await http.stop();
     }
   });
+});
+
+it('assigns tasks directly, but no more than the declared limit allows', async () => {
+  const w = await world();
+  const { promise: released, resolve: release } = Promise.withResolvers<null>();
+  try {
+    await w.client.limits.set('api', { concurrency: 1 });
+    const offer = capability('ask', { limits: ['api'] }).handle(() => released);
+    await w.join('ann', offer, { concurrency: 4 });
+    await w.assigns('ann', 'ask');
+    const tasks = [await w.client.submit('ask', {}), await w.client.submit('ask', {})];
+    const statuses = await Promise.all(tasks.map(async ({ id }) => (await w.client.task(id))?.status));
+    expect(statuses).toEqual(['running', 'limited']);
+    release(null);
+    expect(await Promise.all(tasks.map((task) => w.client.result(task)))).toEqual([null, null]);
+  } finally {
+    release(null);
+    await w.close();
+  }
 });
 
 it('refuses an invalid declaration', () => {
