@@ -608,8 +608,10 @@ describe('the chart and the overlay dev', () => {
       const { spec } = podsOf(all).find(({ name }) => name === workload)!;
       const container = spec.containers[0]!;
       // Only one of the two sets each of these to a literal value.
-      const { AGENT_ID, MUSTER_AUTH, WORKER_CONCURRENCY, REDIS_MEMORY_MB, ...env } =
-        resolveEnvironment(container, lookupIn(all));
+      const { AGENT_ID, MUSTER_AUTH, WORKER_CONCURRENCY, REDIS_MEMORY_MB, ...env } = resolveEnvironment(
+        container,
+        lookupIn(all),
+      );
       const files = (spec.volumes as Values[]).flatMap(({ configMap }) =>
         configMap ? Object.values(lookupIn(all).whole('ConfigMap', configMap.name)!) : [],
       );

@@ -112,6 +112,7 @@ describe.each(PLACES)('%s', (place) => {
 });
 
 it('assigns tasks directly, but no more than the declared limit allows', async () => {
+  // As an administrator: the test reads the agent's openings in Redis.
   const w = await world();
   const { promise: released, resolve: release } = Promise.withResolvers<null>();
   try {
