@@ -51,7 +51,7 @@ def task_row(transport: MarkedTransport, parent: str | None, body: Mapping[str, 
         raise InvalidInput(f"{capability!r} is not a capability. Next: use lower-case letters, digits, '-' and '_'.")
     _check_options(json.loads(dumps(options)))
     if key is not None and not origin.keys() & {"parent", "payer"}:
-        # A manager of release 0.6.0 refuses an unknown field, except within `traceparent`.
+        # Managers read the source id from `traceparent`.
         origin["traceparent"] = {**trace_headers(), "source_id": key}
     id = uuid.uuid4().hex if key is None else _id_of_key(key, options.get("tenant") or origin.get("tenant"))
     if (attempt := current_attempt.get()) is not None and not attempt.has_ended:
@@ -98,8 +98,6 @@ def _origin(transport: MarkedTransport, path: str, stated: Mapping[str, Any]) ->
     return present(
         traceparent=trace if trace.keys() - {"traceparent"} else trace.get("traceparent"),
         tenant=headers.get("muster-tenant"),
-        # A manager of release 0.6.0 separates the names of tenants only with this field.
-        defaults="0.3" if headers else None,
         payer=headers.get("muster-payer"),
         untrusted=transport.mark,
     )
