@@ -83,7 +83,11 @@ describe('commands', () => {
 
 it('every HTTP operation keeps its requests and responses compatible', () => {
   const now = httpSurface(json('docs/openapi.json') as OpenApi);
-  expect(changesSinceReleases('http', now, httpChanges)).toEqual([]);
+  // The comparison cannot read `items: false`. A tuple that has it also has `maxItems`, which says the same.
+  const comparable = (surface: typeof now): typeof now =>
+    JSON.parse(JSON.stringify(surface), (key, value) => (key === 'items' && value === false ? undefined : value));
+  const changes = (before: typeof now) => httpChanges(comparable(before), comparable(now));
+  expect(changesSinceReleases('http', now, changes)).toEqual([]);
 });
 
 it('settings accept the same values, with the same defaults', () => {

@@ -36,7 +36,7 @@ spec:
           labelSelector: { matchLabels: { app.kubernetes.io/name: muster-agents-code-review } }
       containers:
         - name: agent
-          image: muster-agents:0.7.0-dev
+          image: muster-agents:0.8.0-dev
           # The pod name is the agent id. Two agents with the same id would replace each other.
           args: [code-review, $(POD_NAME)]
           envFrom:

@@ -34,7 +34,7 @@ spec:
           labelSelector: { matchLabels: { app.kubernetes.io/name: muster-api } }
       containers:
         - name: api
-          image: muster:0.7.0-dev
+          image: muster:0.8.0-dev
           args: [api]
           # Keeps serving until Services and ingresses have stopped sending requests to this pod.
           lifecycle: { preStop: { exec: { command: [sleep, '10'] } } }

@@ -34,7 +34,7 @@ spec:
           labelSelector: { matchLabels: { app.kubernetes.io/name: muster-manager } }
       containers:
         - name: manager
-          image: muster:0.7.0-dev
+          image: muster:0.8.0-dev
           args: [manager]
           envFrom:
             - configMapRef: { name: muster-settings }

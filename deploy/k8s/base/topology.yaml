@@ -27,7 +27,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       initContainers:
         - name: access
-          image: muster:0.7.0-dev
+          image: muster:0.8.0-dev
           args: [access, apply, --agents, /etc/muster/agents.yaml, --redis, --rotate, --address-policy, if-new]
           envFrom:
             - configMapRef: { name: muster-settings }
@@ -46,7 +46,7 @@ spec:
             - { name: agents, mountPath: /etc/muster }
       containers:
         - name: topology
-          image: muster:0.7.0-dev
+          image: muster:0.8.0-dev
           command: [sh, -c, 'trap exit TERM; muster "$@" || exit; touch /tmp/applied; sleep infinity & wait', sh]
           args: [topology, apply, --agents, /etc/muster/agents.yaml]
           envFrom:

@@ -26,7 +26,7 @@ spec:
       terminationGracePeriodSeconds: 60
       containers:
         - name: agent
-          image: muster-python:0.7.0-dev
+          image: muster-python:0.8.0-dev
           command: [sh, -c, 'read -r MUSTER_API_KEY <"/etc/muster/keys/$AGENT_ID"; export MUSTER_API_KEY; exec python /app/agent.py']
           env:
             - name: AGENT_ID

@@ -23,7 +23,7 @@ spec:
       terminationGracePeriodSeconds: 60
       containers:
         - name: agent
-          image: muster-agents:0.7.0-dev
+          image: muster-agents:0.8.0-dev
           envFrom:
             - configMapRef: { name: muster-settings }
           env:

@@ -1,4 +1,4 @@
-# One replica of everything, for a single-node cluster that has the images muster:0.7.0-dev and muster-agents:0.7.0-dev:
+# One replica of everything, for a single-node cluster that has the images muster:0.8.0-dev and muster-agents:0.8.0-dev:
 #   sh deploy/secrets.sh deploy/k8s/base/users.env deploy/k8s/overlays/dev/secrets.env
 #   kubectl apply -k deploy/k8s/overlays/dev
 apiVersion: kustomize.config.k8s.io/v1beta1

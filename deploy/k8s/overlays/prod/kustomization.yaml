@@ -20,9 +20,9 @@ components:
   # Needs API keys (docs/operations/kustomize.md).
   # - ../../components/python-agents
 images:
-  - { name: muster, newName: registry.example.com/muster, newTag: 0.7.0-dev }
-  - { name: muster-agents, newName: registry.example.com/muster-agents, newTag: 0.7.0-dev }
-  - { name: muster-python, newName: registry.example.com/muster-python, newTag: 0.7.0-dev }
+  - { name: muster, newName: registry.example.com/muster, newTag: 0.8.0-dev }
+  - { name: muster-agents, newName: registry.example.com/muster-agents, newTag: 0.8.0-dev }
+  - { name: muster-python, newName: registry.example.com/muster-python, newTag: 0.8.0-dev }
 replicas:
   - { name: muster-manager, count: 3 }
   - { name: muster-api, count: 3 }
