@@ -9,7 +9,7 @@ import { report } from '../../src/core/tasks/bus-only/contract.js';
 import { unaskedStart } from '../../src/core/tasks/bus-only/release-0.6/unasked-start.js';
 import { type Schema, schemaChanges } from '../support/schema-changes.js';
 import type { TaskRecording } from '../upgrade/recording.js';
-import { LATEST, RELEASES, readFixture } from '../upgrade/releases.js';
+import { BEFORE_0_7, LATEST, RELEASES, readFixture } from '../upgrade/releases.js';
 import { CONTRACTS, schemaOf } from './published/contracts.js';
 
 /** Messages between the processes of an installation, which other versions read. */
@@ -318,7 +318,8 @@ describe.each(RELEASES)('release %s', (release) => {
     const readers = name === 'report' ? z.discriminatedUnion('type', [...report.options, unaskedStart]) : undefined;
 
     it('has no value that this version refuses', () => {
-      const removed = readers === undefined ? [] : ['/type does not take "task.started"'];
+      const removed =
+        readers === undefined || !BEFORE_0_7.includes(release) ? [] : ['/type does not take "task.started"'];
       const changes = schemaChanges({ schema: before }, { schema: schemaNow(name) }, 'sent');
       // A card with level 0.2 is refused with its upgrade step.
       expect(changes.filter((change) => !/^(\/agent)?\/defaults does not take "0\.2"$/.test(change))).toEqual(removed);

@@ -10,7 +10,7 @@ import { eventually } from '../support/eventually.js';
 import { describeWithPostgres, postgresUrl } from '../support/postgres.js';
 import { world } from '../support/world.js';
 import type { ScenarioRecording } from './recording.js';
-import { isTested, LATEST, readFixture } from './releases.js';
+import { isTested, readFixture, SINCE_0_2 } from './releases.js';
 import { restore } from './restore.js';
 import { AGENT_OPTIONS, type Effect, offersOf, SETTINGS } from './scenarios/offers.js';
 import { startService } from './scenarios/service.js';
@@ -80,5 +80,5 @@ function testBackup(release: string): void {
   }, 120_000);
 }
 
-for (const release of ['86961799', '879b3ad5', '2c92d97c', '792d4279', LATEST].filter(isTested))
+for (const release of SINCE_0_2.filter(isTested))
   describeWithPostgres(`a backup of release ${release}`, () => testBackup(release));

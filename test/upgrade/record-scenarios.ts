@@ -28,6 +28,7 @@ const VERSION: string = JSON.parse(readFileSync('package.json', 'utf8')).version
 const isAtLeast = (version: string): boolean => version.localeCompare(VERSION, 'en', { numeric: true }) <= 0;
 const canRecord = ({ since, goneIn }: Scenario): boolean =>
   (since === undefined || isAtLeast(since)) && (goneIn === undefined || !isAtLeast(goneIn));
+const recordedLevelOf = (suite: Suite) => (isAtLeast('0.7.0') ? '0.3' : levelOf(suite));
 
 /** Resolves to a function that kills the agent. */
 async function spawnAgent(
@@ -50,7 +51,7 @@ async function spawnAgent(
   };
 }
 
-/** A task takes its slots while it is queued only if its agent is bus-only. */
+/** Up to release 0.6.0, a task takes its slots while it is queued if its agent is bus-only. */
 async function registerUnoffered(w: World): Promise<void> {
   const type = 'agent.register';
   const agent = { agent_id: 'idle', agent_name: 'Idle', capabilities: [{ name: UNOFFERED }] };
@@ -111,9 +112,9 @@ async function record(w: World, suite: Suite, service: string): Promise<Omit<Sce
   for (const id of ['meanwhile', 'queued'] as const) await (await w.join(id, offers[id])).stop();
   const killAgent = await spawnAgent(w, all, onEffect);
   const killPython = usesPython(suite)
-    ? await spawnPythonAgent('release', http.api.url, levelOf(suite), onEffect)
+    ? await spawnPythonAgent('release', http.api.url, recordedLevelOf(suite), onEffect)
     : undefined;
-  if (suite === 'redis') await registerUnoffered(w);
+  if (suite === 'redis' && !isAtLeast('0.7.0')) await registerUnoffered(w);
   await runPhase(
     'arrange',
     all.filter(({ isFirst }) => isFirst),

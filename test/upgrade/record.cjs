@@ -1,7 +1,7 @@
 // node test/upgrade/record.cjs COMMIT [FIXTURE...] [--out FOLDER]: records the named fixtures of a release, or all that
 // it lacks, into fixtures/<commit>/ or FOLDER. It never replaces a file. The recorders run in a checkout of COMMIT,
 // which must be release 0.2.0 or later.
-const { execFile } = require('node:child_process');
+const { execFile, execFileSync } = require('node:child_process');
 const { existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, writeFileSync } = require('node:fs');
 const { basename, dirname, join } = require('node:path');
 const { parseArgs, promisify } = require('node:util');
@@ -86,12 +86,13 @@ async function run({ commit, directory }, recorder, ...args) {
   );
   const { stdout, stderr } = await running;
   process.stderr.write(stderr);
+  const pythonHome = execFileSync(python, ['-c', 'import sys; print(sys.base_prefix)'], { encoding: 'utf8' }).trim();
   // Stack traces contain paths of this machine.
   const withoutPaths = (text) =>
     text
       .replaceAll(realpathSync(join(directory, 'node_modules')), '/muster/node_modules')
       .replaceAll(`${dirname(dirname(python))}/lib/`, '/python/lib/')
-      .replaceAll(`${dirname(dirname(realpathSync(python)))}/lib/`, '/python/lib/')
+      .replaceAll(`${pythonHome}/lib/`, '/python/lib/')
       .replaceAll(directory, '/muster')
       .replaceAll(join(__dirname, '../..'), '/muster');
   return { commit, ...rewritten(JSON.parse(stdout), withoutPaths) };

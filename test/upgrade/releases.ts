@@ -12,7 +12,22 @@ const fileOf = (release: string, fixture: Fixture): string => join(FIXTURES, rel
 
 export const RELEASES: readonly string[] = readdirSync(FIXTURES).sort();
 
-export const LATEST = '66078be2';
+export const LATEST = 'aa927030';
+
+/** These can restore Redis from PostgreSQL. */
+export const SINCE_0_2: readonly string[] = ['86961799', '879b3ad5', '2c92d97c', '792d4279', '66078be2', LATEST];
+
+/** These have two levels of defaults, or only the level 0.2. */
+export const BEFORE_0_7: readonly string[] = [
+  'f1d7b107',
+  '1345a688',
+  '566a41e1',
+  '86961799',
+  '879b3ad5',
+  '2c92d97c',
+  '792d4279',
+  '66078be2',
+];
 
 /** Only `npm run test:full` runs the whole matrix of earlier releases. */
 export const isTested = (release: string): boolean => IS_FULL_RUN || release === LATEST;

@@ -3,10 +3,12 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import type { ChainableCommander } from 'ioredis';
 import { Client as Postgres } from 'pg';
 import type { World } from '../support/world.js';
-import type { RedisValue, Snapshot } from './recording.js';
+import type { RecordedMessage, RedisValue, Snapshot } from './recording.js';
 import { rewritten } from './rewrite.cjs';
+import { LADDER_LEVELS, LADDER_UNIT_MS } from './scenarios/scenario.js';
 
 /** Longer than the longest wait that Muster stores, 366 days. Numbers outside this span are not times. */
 const SPAN_MS = 400 * 86_400_000;
@@ -31,7 +33,7 @@ export async function restore<T extends Snapshot>(w: World, recorded: T, options
   const shifted = withTimesMoved(renamed, Date.now() - downtimeMs - recorded.at);
   const moved = withMarksUpdated(withJournalOf(recorded, shifted));
   await restoreRedis(w, moved, downtimeMs);
-  await restoreBroker(w, moved);
+  await restoreBroker(w, moved, downtimeMs);
   if (moved.postgres !== undefined) await restorePostgres(w, moved.postgres);
   if (moved.blobs !== undefined) restoreBlobs(moved.blobs);
   return moved;
@@ -112,20 +114,22 @@ function withMarksUpdated<T extends Snapshot>(snapshot: T): T {
 }
 
 async function restoreRedis(w: World, { redis }: Snapshot, downtimeMs: number): Promise<void> {
+  const pipeline = w.redis.pipeline();
   for (const [key, stored] of Object.entries(redis)) {
-    await writeKey(w, key, stored);
+    writeKey(pipeline, key, stored);
     // Redis deletes a key whose remaining time is not positive.
-    if (stored.ttlMs !== undefined) await w.redis.pexpire(key, stored.ttlMs - downtimeMs);
+    if (stored.ttlMs !== undefined) pipeline.pexpire(key, stored.ttlMs - downtimeMs);
   }
+  for (const [error] of (await pipeline.exec())!) if (error !== null) throw error;
 }
 
-async function writeKey({ redis }: World, key: string, { type, value }: RedisValue): Promise<void> {
-  if (type === 'string') await redis.set(key, value);
-  else if (type === 'hash') await redis.hset(key, value);
-  else if (type === 'set') await redis.sadd(key, ...value);
-  else if (type === 'list') await redis.rpush(key, ...value);
-  else if (type === 'zset') await redis.zadd(key, ...value.flatMap(([member, score]) => [score, member]));
-  else for (const [id, fields] of value) await redis.xadd(key, id, ...fields);
+function writeKey(redis: ChainableCommander, key: string, { type, value }: RedisValue): void {
+  if (type === 'string') redis.set(key, value);
+  else if (type === 'hash') redis.hset(key, value);
+  else if (type === 'set') redis.sadd(key, ...value);
+  else if (type === 'list') redis.rpush(key, ...value);
+  else if (type === 'zset') redis.zadd(key, ...value.flatMap(([member, score]) => [score, member]));
+  else for (const [id, fields] of value) redis.xadd(key, id, ...fields);
 }
 
 function restoreBlobs({ url, files }: NonNullable<Snapshot['blobs']>): void {
@@ -147,8 +151,18 @@ async function restorePostgres(w: World, statements: readonly string[]): Promise
   }
 }
 
+/** Whether the message of a task has reached the end of the delay ladder. Its routing key has one bit for each level. */
+function hasLeftLadder({ queue, routingKey, properties }: RecordedMessage, downtimeMs: number): boolean {
+  const level = /\.delay\.(\d+)$/.exec(queue)?.[1];
+  if (level === undefined || properties.type !== 'task') return false;
+  const remainingBits = routingKey.split('.').slice(LADDER_LEVELS - 1 - Number(level), LADDER_LEVELS);
+  return Number.parseInt(remainingBits.join(''), 2) * LADDER_UNIT_MS <= downtimeMs;
+}
+
 /** Uses a temporary exchange for each queue, so that a message keeps its routing key and reaches no other queue. */
-async function restoreBroker(w: World, { topology, messages }: Snapshot): Promise<void> {
+async function restoreBroker(w: World, { topology, messages: all }: Snapshot, downtimeMs: number): Promise<void> {
+  const returned = all.filter((message) => hasLeftLadder(message, downtimeMs));
+  const messages = all.filter((message) => !returned.includes(message));
   for (const part of topology) await w.client.instance.ports.bus.declare(part);
   const durable = `${w.prefix}.sub.`;
   for (const { name } of topology.flatMap(({ queues }) => queues))
@@ -171,5 +185,8 @@ async function restoreBroker(w: World, { topology, messages }: Snapshot): Promis
     await channel.waitForConfirms();
     for (const exchange of [into, toAgent]) await channel.deleteExchange(exchange);
   }
+  for (const { routingKey, properties, body } of returned)
+    channel.publish(`${w.prefix}.delay.deliver`, routingKey, Buffer.from(body), properties);
+  await channel.waitForConfirms();
   await channel.close();
 }

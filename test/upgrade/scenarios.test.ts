@@ -15,10 +15,11 @@ import { answers, archiveAll } from '../modules/storage/archive/work.js';
 import { eventually } from '../support/eventually.js';
 import { type Caller, serving } from '../support/http.js';
 import { describeWithPostgres, postgresUrl } from '../support/postgres.js';
+import { IS_FULL_RUN } from '../support/seeds.js';
 import { type World, world } from '../support/world.js';
 import { limitResidue } from './limit-residue.js';
 import type { ScenarioRecording } from './recording.js';
-import { isTested, LATEST, readFixture, releasesWith } from './releases.js';
+import { BEFORE_0_7, LATEST, readFixture, releasesWith, SINCE_0_2 } from './releases.js';
 import { restore } from './restore.js';
 import { AfterUpgrade } from './scenarios/after-upgrade.js';
 import { APPROVED_AT_02 } from './scenarios/defaults-0.2-workflows.js';
@@ -68,22 +69,73 @@ const RECOVERED = [
   'a Python workflow that has continued past a Pydantic AI run that it does not reach',
 ];
 
-/** One recording of each stored format, which every run reads. Every run also finishes the archive, which is small. */
-const SAMPLES: Readonly<Record<string, Suite>> = { '1345a688': 'redis', '566a41e1': 'postgres', '86961799': 'archive' };
+/** Releases up to 0.6.0 store other data for these scenarios, which therefore end differently. */
+const DIFFERENT_BEFORE_0_7 = [
+  'a workflow with a Map, a Set, a BigInt and a decision in its history',
+  'a reservation that a killed handler held',
+];
+
+/**
+ * - reads: shows and exports the workflows of a recording.
+ * - finishes: also finishes all its scenarios.
+ * - finishes retired: finishes only the scenarios that later releases cannot record, or record differently.
+ * - recovers: finishes the workflows that wait for approval, after the loss of Redis.
+ */
+type Depth = 'reads' | 'finishes' | 'finishes retired' | 'recovers';
+
+/** What the default run tests: each stored format once. The full run finishes every recording. */
+const SAMPLES: Readonly<Record<string, Partial<Record<Suite, Depth>>>> = {
+  // Formats 1 and 2 of workflows.
+  '1345a688': { redis: 'reads' },
+  '566a41e1': { postgres: 'reads' },
+  // The first format of the archive.
+  '86961799': { archive: 'finishes' },
+  // The last release that wrote packs, slots of queued tasks, and records at level 0.2.
+  '66078be2': { redis: 'finishes retired', 'defaults-0.2': 'finishes', 'python-defaults-0.2': 'finishes' },
+  // The suite `defaults-0.3` contains the scenarios of `postgres` and `python`.
+  [LATEST]: {
+    redis: 'finishes',
+    'defaults-0.3': 'finishes',
+    delivery: 'finishes',
+    archive: 'finishes',
+    postgres: 'recovers',
+  },
+};
+
+const TITLES: Readonly<Record<Suite, string>> = {
+  redis: 'in Redis',
+  postgres: 'in PostgreSQL',
+  python: 'in Python',
+  archive: 'in the archive',
+  'defaults-0.2': 'at defaults 0.2',
+  'python-defaults-0.2': 'in Python at defaults 0.2',
+  'defaults-0.3': 'at defaults 0.3',
+  delivery: 'with work on its way to agents',
+};
+
+function depthsOf(release: string, suite: Suite): Depth[] {
+  if (!IS_FULL_RUN) return [SAMPLES[release]?.[suite] ?? []].flat();
+  const canRecover = suite.endsWith('defaults-0.2') || (suite === 'postgres' && SINCE_0_2.includes(release));
+  return canRecover ? ['finishes', 'recovers'] : ['finishes'];
+}
 
 /** A wait that ends after the upgrade elapses while the other scenarios are checked. */
 const withWaitsLast = (names: readonly string[]): string[] =>
   names.toSorted((a, b) => Number(scenarioNamed(a).isLast ?? false) - Number(scenarioNamed(b).isLast ?? false));
 
-const releasesFor = (suite: Suite): string[] =>
-  releasesWith(`scenarios-${suite}`).filter((release) => isTested(release) || SAMPLES[release] === suite);
+function scenariosOf({ scenarios }: ScenarioRecording, depth: Depth): string[] {
+  if (depth === 'recovers') return [...RECOVERED, ...APPROVED_AT_02].filter((name) => name in scenarios);
+  const names = withWaitsLast(Object.keys(scenarios));
+  const isRetired = (name: string) => scenarioNamed(name).goneIn !== undefined || DIFFERENT_BEFORE_0_7.includes(name);
+  return depth === 'finishes retired' ? names.filter(isRetired) : names;
+}
 
-function testRecording(release: string, suite: Suite, { isRedisLost = false } = {}): void {
+function testRecording(release: string, suite: Suite, depth: Depth): void {
+  const isRedisLost = depth === 'recovers';
   const whole = readFixture<ScenarioRecording>(release, `scenarios-${suite}`);
   const fixture = isRedisLost ? { ...whole, redis: {} } : whole;
-  const names = isRedisLost
-    ? [...RECOVERED, ...APPROVED_AT_02].filter((name) => name in fixture.scenarios)
-    : withWaitsLast(Object.keys(fixture.scenarios));
+  const names = scenariosOf(fixture, depth);
+  const isWhole = depth === 'reads' || depth === 'finishes';
   let blobs: string;
   let directory: string;
   let w: World;
@@ -115,7 +167,7 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
     for (const folder of [blobs, directory]) rmSync(folder, { recursive: true, force: true });
   });
 
-  if (!isRedisLost) {
+  if (isWhole) {
     describe('before an agent or a manager runs, shows the recorded state and timeline of', () => {
       it.each(names.filter((name) => fixture.scenarios[name]!.workflow !== undefined))('%s', async (name) => {
         const { state, timeline } = recording.scenarios[name]!.workflow!;
@@ -130,7 +182,7 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
       const ids = Object.values(recording.scenarios).flatMap(({ workflow }) => workflow?.state.workflow_id ?? []);
       const tasks = await Promise.all(ids.map((id) => client.task(id)));
       const levels = tasks.flatMap((task) => (task?.started_at === undefined ? [] : [task.defaults ?? '0.2']));
-      expect(new Set(levels)).toEqual(new Set([levelOf(suite)]));
+      expect(new Set(levels)).toEqual(new Set([BEFORE_0_7.includes(release) ? levelOf(suite) : '0.3']));
     });
 
     it('exports the recorded workflows whole, in a form that it reads again', async () => {
@@ -145,7 +197,7 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
     });
   }
 
-  if (!isTested(release) && suite !== 'archive') return;
+  if (depth === 'reads') return;
 
   describe('finishes', () => {
     const effects = new Map(Object.keys(fixture.scenarios).map((name) => [name, [] as string[]]));
@@ -156,7 +208,12 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
 
     beforeAll(async () => {
       const onEffect = ({ scenario, name }: Effect): void => void effects.get(scenario)!.push(name);
-      const offers = offersOf('current', onEffect, directory, names.map(scenarioNamed));
+      const offers = offersOf(
+        'current',
+        onEffect,
+        directory,
+        (isRedisLost ? names : Object.keys(fixture.scenarios)).map(scenarioNamed),
+      );
       await w.manager();
       for (const [id, some] of Object.entries(offers)) await w.join(id, some, AGENT_OPTIONS);
       http = await serving(client);
@@ -186,8 +243,8 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
       checked.set(name, [...deps.effects]);
     });
 
-    // The remaining tests concern all scenarios, including those that only Redis stores.
-    if (isRedisLost) return;
+    // The remaining tests concern all scenarios of the recording.
+    if (!isWhole) return;
 
     it('with no late effect, no unreadable message and no finding of the audit', async () => {
       // These wait for the check of their scenario, which may have failed or been skipped.
@@ -225,50 +282,11 @@ function testRecording(release: string, suite: Suite, { isRedisLost = false } = 
   });
 }
 
-for (const release of releasesFor('redis'))
-  describe(`release ${release}, in Redis`, () => {
-    testRecording(release, 'redis');
-
-    it('was recorded with a pack in RabbitMQ', () => {
-      const { messages } = readFixture<ScenarioRecording>(release, 'scenarios-redis');
-      expect(messages.map(({ properties }) => properties.type)).toContain('task_pack');
-    });
-  });
-
-for (const release of releasesFor('postgres'))
-  describeWithPostgres(`release ${release}, in PostgreSQL`, () => testRecording(release, 'postgres'));
-
-for (const release of ['86961799', '879b3ad5', '2c92d97c', '792d4279', LATEST].filter(isTested))
-  describeWithPostgres(`release ${release}, after the loss of Redis`, () =>
-    testRecording(release, 'postgres', { isRedisLost: true }),
-  );
-
-for (const release of releasesFor('defaults-0.2'))
-  describeWithPostgres(`release ${release}, at defaults 0.2`, () => testRecording(release, 'defaults-0.2'));
-
-for (const release of releasesFor('defaults-0.2'))
-  describeWithPostgres(`release ${release}, at defaults 0.2 after the loss of Redis`, () =>
-    testRecording(release, 'defaults-0.2', { isRedisLost: true }),
-  );
-
-for (const release of releasesFor('python-defaults-0.2'))
-  describeWithPostgres(`release ${release}, in Python at defaults 0.2`, () =>
-    testRecording(release, 'python-defaults-0.2'),
-  );
-
-for (const release of releasesFor('python-defaults-0.2'))
-  describeWithPostgres(`release ${release}, in Python at defaults 0.2, after the loss of Redis`, () =>
-    testRecording(release, 'python-defaults-0.2', { isRedisLost: true }),
-  );
-
-for (const release of releasesFor('defaults-0.3'))
-  describeWithPostgres(`release ${release}, at defaults 0.3`, () => testRecording(release, 'defaults-0.3'));
-
-for (const release of releasesFor('delivery'))
-  describeWithPostgres(`release ${release}, with work on its way to agents`, () => testRecording(release, 'delivery'));
-
-for (const release of releasesFor('archive'))
-  describeWithPostgres(`release ${release}, in the archive`, () => testRecording(release, 'archive'));
-
-for (const release of releasesFor('python'))
-  describe(`release ${release}, in Python`, () => testRecording(release, 'python'));
+for (const [suite, title] of Object.entries(TITLES) as [Suite, string][]) {
+  const describeSuite = usesPostgres(suite) ? describeWithPostgres : describe;
+  for (const release of releasesWith(`scenarios-${suite}`))
+    for (const depth of depthsOf(release, suite))
+      describeSuite(`release ${release}, ${title}${depth === 'recovers' ? ', after the loss of Redis' : ''}`, () =>
+        testRecording(release, suite, depth),
+      );
+}

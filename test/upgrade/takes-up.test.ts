@@ -14,6 +14,7 @@ import { DeadLetters } from '../../src/modules/dead-letters/dead-letters.js';
 import { audit } from '../../src/modules/views/audit/run.js';
 import { EventReader } from '../support/event-source.js';
 import { eventually } from '../support/eventually.js';
+import type { TaskStep } from '../support/fleet-process.js';
 import { type Caller, serving } from '../support/http.js';
 import { HttpAgent } from '../support/http-agent.js';
 import { step, type World, world } from '../support/world.js';
@@ -22,6 +23,15 @@ import { isTested, RELEASES, readFixture } from './releases.js';
 import { restore } from './restore.js';
 
 jest.setTimeout(300_000);
+
+/** Behaves like the recorded agents, whose tasks fail or hang in the attempts that their input names. */
+const echo = (name: string) =>
+  capability(name).handle((input, { attempt }) => {
+    const { say = null, fail, failFirst, firstMs, failBefore = 0 } = (input ?? {}) as TaskStep;
+    const isFirstRepeated = attempt === 1 && (failFirst || firstMs !== undefined);
+    if (fail || isFirstRepeated || attempt < failBefore) throw new Error(`Attempt ${attempt} fails.`);
+    return { say };
+  });
 
 describe.each(RELEASES)('the data of release %s', (release) => {
   let w: World;
@@ -59,11 +69,11 @@ describe.each(RELEASES)('the data of release %s', (release) => {
   if (!isTested(release)) return;
 
   it('finishes every task without loss', async () => {
-    await w.spawnManager();
+    await w.manager();
     await Promise.all([
-      w.spawnAgent('ann', { can: ['work', 'held'], options: { concurrency: 2 } }),
-      w.spawnAgent('bob', { can: ['queued'] }),
-      w.spawnAgent('cat', { can: ['parked', 'mended'] }),
+      w.join('ann', ['work', 'held'].map(echo), { concurrency: 2 }),
+      w.join('bob', echo('queued')),
+      w.join('cat', ['parked', 'mended'].map(echo)),
       w.join(
         'fay',
         capability('mail').handle(async (_, { once }) => ({ say: await once('sent', () => 'sent twice') })),
@@ -87,9 +97,14 @@ describe.each(RELEASES)('the data of release %s', (release) => {
     );
     expect(await w.client.approve(named('waits for approval'))).toBe(true);
     await setPaused(w.client.instance, 'held', false);
-    await w.until('letter.kept', { letter: `${named('dead, its letter not written')}:1` }, 60_000);
     const desk = await DeadLetters.of(w.client.instance, 'operator@desk');
-    const letters = await desk.select({});
+    const letters = await eventually(
+      () => desk.select({}),
+      (found) =>
+        found.some(({ task }) => task === named('dead, its letter not written')) &&
+        found.some(({ source }) => source === 'result'),
+      { withinMs: 60_000 },
+    );
     const { redriven, refused } = await desk.replay({ filter: { reason: 'attempts_exhausted' } });
     expect({ redriven, refused }).toEqual({ redriven: 4, refused: [] });
     expect(letters.filter(({ task }) => task === undefined)).toMatchObject([

@@ -2,6 +2,7 @@
 import { applyEntries, type StreamOptions } from 'muster';
 import { eventually } from '../../support/eventually.js';
 import type { RecordedScenario } from '../recording.js';
+import { BEFORE_0_7 } from '../releases.js';
 import { Stage, type StageDeps } from './stage.js';
 
 const RESULT_MS = 90_000;
@@ -15,6 +16,11 @@ export class AfterUpgrade extends Stage {
     super({ ...deps, notes: { ...recorded.notes } });
     this.recorded = recorded;
     this.release = release;
+  }
+
+  /** Whether the recording is of a release up to 0.6.0. */
+  get isBefore07(): boolean {
+    return BEFORE_0_7.includes(this.release);
   }
 
   /** The effect that names the idempotency key of an interrupted call. Its repetition must have the same key. */

@@ -6,6 +6,7 @@ import { backlog } from './backlog.js';
 import { browserTool } from './browser-tools.js';
 import { budgets } from './budgets.js';
 import { chats, finishedChat } from './chats.js';
+import { clientCalls } from './client-calls.js';
 import { collaboration } from './collaboration.js';
 import { deadLetters, heldDeadLetters } from './dead-letters.js';
 import { chatsAt02 } from './defaults-0.2-chats.js';
@@ -15,6 +16,7 @@ import { workflowsAt02 } from './defaults-0.2-workflows.js';
 import { estimates, interruptedReservation } from './estimates.js';
 import { graphs } from './graphs.js';
 import { handlers } from './handlers.js';
+import { leastConnections } from './least-connections.js';
 import { limits } from './limits.js';
 import { locks } from './locks.js';
 import { outbox } from './outbox.js';
@@ -25,9 +27,12 @@ import { pythonAi } from './python-ai.js';
 import { pythonDefaults02 } from './python-defaults-0.2.js';
 import { pythonGraphs } from './python-graphs.js';
 import { resumption } from './resumption.js';
+import { retries } from './retries.js';
 import { routes } from './routes.js';
+import { runs } from './runs.js';
 import type { Scenario } from './scenario.js';
 import { sites } from './sites.js';
+import { spareMessages } from './spare-messages.js';
 import { subscriptions } from './subscriptions.js';
 import { ownedNames, separateNames, tenantThreads } from './tenant-names.js';
 import { spendingTenant, tenants } from './tenants.js';
@@ -47,7 +52,7 @@ export type Suite =
 
 export const usesPostgres = (suite: Suite): boolean => suite !== 'redis' && suite !== 'python';
 export const usesPython = (suite: Suite): boolean => suite.startsWith('python') || suite === 'defaults-0.3';
-/** The level of defaults of the release's processes. */
+/** The level of defaults at which releases up to 0.6.0 record a suite. Later ones have only the level 0.3. */
 export const levelOf = (suite: Suite): '0.2' | '0.3' =>
   suite === 'defaults-0.3' || suite === 'delivery' ? '0.3' : '0.2';
 
@@ -75,6 +80,7 @@ export const SCENARIOS: Readonly<Record<Suite, readonly Scenario[]>> = {
   redis: [
     ...IN_EITHER_STORE,
     ...handlers,
+    ...clientCalls,
     ...locks,
     ...collaboration,
     ...budgets,
@@ -94,13 +100,25 @@ export const SCENARIOS: Readonly<Record<Suite, readonly Scenario[]>> = {
     ...IN_EITHER_STORE,
     ...IN_PYTHON,
     ...handlers,
+    ...clientCalls,
     ...separateNames,
     browserTool,
     interruptedReservation,
     heldDeadLetters,
     sites,
   ],
-  delivery: [...published, ...routes, ...subscriptions, ...outbox, ...resumption, ...backlog],
+  delivery: [
+    ...published,
+    ...routes,
+    ...subscriptions,
+    ...outbox,
+    ...resumption,
+    ...backlog,
+    ...retries,
+    ...leastConnections,
+    ...spareMessages,
+    ...runs,
+  ],
 };
 
 export function scenarioNamed(name: string): Scenario {

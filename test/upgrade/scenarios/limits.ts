@@ -25,6 +25,7 @@ async function untilCompleted(s: Stage, ...names: string[]): Promise<void> {
 export const limits: Scenario[] = [
   {
     name: 'tasks of two tenants and two priorities behind a concurrency limit',
+    goneIn: '0.7.0',
     async arrange(s) {
       const limits = ['gpu'];
       await s.client.limits.set('gpu', { concurrency: 1 });
@@ -44,6 +45,34 @@ export const limits: Scenario[] = [
       // Another tenant gets at most two tasks before a tenant's first.
       expect(s.effects.slice(1, 4)).toContain('b1');
       expect(await s.client.limits.get('gpu')).toMatchObject({ in_use: 0, waiting: 0 });
+    },
+  },
+  {
+    name: 'tasks of two tenants and two priorities, and an approved workflow, behind a limit without slots',
+    since: '0.7.0',
+    workflow: async (flow, { effect }) => [
+      await flow.approval('continue'),
+      await flow.step('last', () => effect('last')),
+    ],
+    async arrange(s) {
+      const limits = ['closed'];
+      await s.client.limits.set('closed', { concurrency: 1 });
+      await s.startUntilSuspended('flow', { limits });
+      await s.client.limits.set('closed', { concurrency: 0 });
+      await s.client.approve(s.id);
+      await s.untilStatus('limited');
+      for (const name of ['a1', 'a2', 'a3', 'a4']) await submitLimited(s, name, { limits, tenant: 'Acme' });
+      await submitLimited(s, 'b1', { limits, tenant: 'bits' });
+      await submitLimited(s, 'urgent', { limits, priority: 'P0' });
+    },
+    async check(s) {
+      expect(await s.client.limits.get('closed')).toMatchObject({ concurrency: 0, in_use: 0, waiting: 7 });
+      await s.client.limits.set('closed', { concurrency: 1 });
+      await untilCompleted(s, 'a4', 'b1', 'id');
+      const tasks = s.effects.filter((name) => name !== 'last');
+      expect(tasks.filter((name) => name !== 'b1')).toEqual(['urgent', 'a1', 'a2', 'a3', 'a4']);
+      expect(tasks.slice(1, 4)).toContain('b1');
+      expect([await s.result(), s.effects.length]).toEqual([[true, 'last done'], 7]);
     },
   },
   {
@@ -96,6 +125,7 @@ export const limits: Scenario[] = [
   },
   {
     name: "a task with several limits and a lock, behind its tenant's limit",
+    goneIn: '0.7.0',
     async arrange(s) {
       await s.client.limits.set('customer:*', { concurrency: 1 });
       await s.client.limits.set('provider', { concurrency: 2, rate: '100/s' });
@@ -121,6 +151,7 @@ export const limits: Scenario[] = [
   },
   {
     name: 'an approved workflow that needs a slot to resume',
+    goneIn: '0.7.0',
     workflow: async (flow, { effect }) => [
       await flow.step('first', () => effect('first')),
       await flow.approval('continue'),

@@ -45,10 +45,10 @@ export function offersOf(
         const result = effect(name);
         return version === 'current' ? result : new Promise<never>(() => undefined);
       },
-      fails(name) {
+      fails(name, retryAfterMs) {
         const result = effect(name);
         if (version === 'current') return result;
-        throw Object.assign(new Error(`${name} is broken`), { code: 'BROKEN' });
+        throw Object.assign(new Error(`${name} is broken`), { code: 'BROKEN' }, retryAfterMs && { retryAfterMs });
       },
       job: (name, before) => ({ scenario, name, ...(before && { before }) }),
     };
@@ -58,7 +58,7 @@ export function offersOf(
   const offer = (name: string, run: (job: Job, context: Context) => unknown): Offer =>
     define(name).handle(run as never);
   const worker = (name: string): Offer =>
-    offer(name, (job) => scriptOf(job.scenario)[job.before ?? 'effect'](job.name));
+    offer(name, (job) => scriptOf(job.scenario)[job.before ?? 'effect'](job.name, job.retryAfterMs));
   const flows = workflow(define('flow'), (input, flow) => {
     const { scenario } = input as unknown as Job;
     return scenarioNamed(scenario).workflow!(flow, scriptOf(scenario)) as never;

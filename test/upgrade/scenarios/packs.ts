@@ -6,6 +6,7 @@ const NAMES = ['a', 'b', 'c', 'd', 'e'];
 export const packs: Scenario[] = [
   {
     name: 'a pack of tasks, one of them cancelled',
+    goneIn: '0.7.0',
     async arrange(s) {
       const tasks = NAMES.map((key) => ({ key, capability: 'packed', parameters: s.job(key) }));
       const run = await s.client.run({ id: 'pack', tasks });

@@ -102,4 +102,20 @@ export const python: Scenario[] = [
       await s.completes([true, 'child done', true, 'last done'], ['last']);
     },
   },
+  {
+    name: 'a Python handler with recorded calls that waits for approval',
+    since: '0.7.0',
+    async arrange(s) {
+      await s.start('python_caller');
+      await s.untilAsking();
+      await s.untilStatus('suspended');
+      const children = (await s.client.tasks({ parent: s.id })).map(({ id }) => id);
+      for (const id of children) await s.untilStatus('completed', id);
+      s.notes.children = JSON.stringify(children.toSorted());
+    },
+    async check(s) {
+      await s.client.approve(s.id);
+      await s.completes([JSON.parse(s.notes.children!), 'asked done', 'debit done', 'twin done'], ['twin']);
+    },
+  },
 ];

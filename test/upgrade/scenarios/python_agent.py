@@ -149,6 +149,27 @@ def python_handler(scenario: str, context: SyncContext) -> Any:
     ]
 
 
+@agent.capability
+def python_caller(scenario: str, context: SyncContext) -> Any:
+    def submit(name: str) -> str:
+        return context.client.submit("work", {"scenario": scenario, "name": name})
+
+    def card() -> str:
+        result = effect(scenario, "card")
+        if sys.argv[1] == "release":
+            raise Declined("visa", 5)
+        return result
+
+    children = [submit("twin"), submit("twin"), context.once("inner", submit, "inner")]
+    reply = context.client.request("main", "work", {"scenario": scenario, "name": "asked"})
+    try:
+        payment = context.once("card", card)
+    except Declined:
+        payment = context.once("debit", effect, scenario, "debit")
+    context.approve("continue", "Continue?")
+    return [sorted(children), reply, payment, context.client.result(submit("twin"))]
+
+
 with agent:
     os.write(1, b"ready\n")
     # The input ends when the parent exits.

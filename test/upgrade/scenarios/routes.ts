@@ -4,7 +4,7 @@ import type { Scenario } from './scenario.js';
 import type { Stage } from './stage.js';
 
 /** After the upgrade, only the check of their scenario starts agents for these capabilities. */
-export const ROUTED = ['released', 'tagged'];
+export const ROUTED = ['released', 'tagged', 'balanced'];
 
 /** Its workflow returns the release that began it, and the release that finished it. */
 const joinRelease = (s: Stage, release: string) =>

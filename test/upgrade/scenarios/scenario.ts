@@ -12,6 +12,9 @@ export const LAST_PHASE_MS = 30_000;
 export const ENDS_IN_DOWNTIME_MS = DOWNTIME_MS / 2;
 export const ENDS_AFTER_UPGRADE_MS = DOWNTIME_MS + LAST_PHASE_MS;
 export const MONTH_MS = 30 * 86_400_000;
+/** The recorded delay ladder: a message waits 100 ms * 2^n on level n. */
+export const LADDER_LEVELS = 18;
+export const LADDER_UNIT_MS = 100;
 /** Results of more bytes are in the blob store. */
 export const BLOB_THRESHOLD = 8192;
 /** No agent takes the tasks of this capability. It is bus-only, so they hold their slots until they are cancelled. */
@@ -23,6 +26,8 @@ export interface Job {
   readonly name: string;
   /** What the task does instead before the upgrade. */
   readonly before?: 'hangs' | 'fails';
+  /** The delay that its failure requests before a retry. */
+  readonly retryAfterMs?: number;
 }
 
 /** What the code of a scenario gets from its agent. */
@@ -32,16 +37,16 @@ export interface Script {
   /** Before the upgrade, runs until the process is killed. Afterwards it is effect(). */
   hangs(name: string): Promise<string>;
   /** Before the upgrade, throws an error with the code BROKEN. Afterwards it is effect(). */
-  fails(name: string): string;
+  fails(name: string, retryAfterMs?: number): string;
   job(name: string, before?: Job['before']): Job;
 }
 
 export interface Scenario {
   readonly name: string;
   /** The first release that can record it. Default: 0.2.0. */
-  readonly since?: '0.3.0' | '0.4.0' | '0.5.0' | '0.6.0';
+  readonly since?: '0.3.0' | '0.4.0' | '0.5.0' | '0.6.0' | '0.7.0';
   /** The first release that cannot reach its state any more. */
-  readonly goneIn?: '0.3.0';
+  readonly goneIn?: '0.3.0' | '0.7.0';
   /** Runs as the capability `flow`. */
   readonly workflow?: (flow: Flow, script: Script) => Promise<unknown>;
   /** Runs as the capability `handler`. */

@@ -50,6 +50,7 @@ export const tenantThreads: Scenario = {
 export const ownedNames: Scenario = {
   name: 'an idempotency key and a graph thread that are refused to a second tenant',
   since: '0.3.0',
+  goneIn: '0.7.0',
   handler: (context) => say(new MusterSaver(context.client), 'owned', context.tenant!),
   async arrange(s) {
     s.notes.id = (await submitWithKey(s.client, s, 'wayne')).id;

@@ -51,7 +51,12 @@ export const trees: Scenario[] = [
       await s.start('handler', { budget: { tokens: 1000 } });
       await s.untilEffect('call');
     },
-    check: (s) => s.completes({ tokens: 300 }, ['call']),
+    async check(s) {
+      // Level 0.2 releases an interrupted reservation, and level 0.3 charges it.
+      if (s.isBefore07) return s.completes({ tokens: 300 }, ['call']);
+      await expect(s.result()).rejects.toThrow('its tasks have used 800 of 1000 tokens');
+      expect(s.effects).toEqual([]);
+    },
   },
   {
     name: 'an untrusted task in the queue of a guarded capability',

@@ -23,7 +23,8 @@ export const workflowData: Scenario[] = [
       await s.untilStatus('suspended');
     },
     async check(s) {
-      await s.client.approve(s.id);
+      // Release 0.7.0 records that the task has asked before, so its decision must name the question.
+      await s.client.approve(s.id, s.isBefore07 ? {} : { key: 'continue' });
       const decision = expect.objectContaining({ approved: true, by: 'recorder', data: { channel: 'beta' } });
       await s.completes(["Map(1) { 'values done' => Set(1) { 7n } }", decision], []);
     },
