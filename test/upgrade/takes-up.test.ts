@@ -69,7 +69,8 @@ describe.each(RELEASES)('the data of release %s', (release) => {
   if (!isTested(release)) return;
 
   it('finishes every task without loss', async () => {
-    await w.manager();
+    // The world hears a manager in this process only once it has started, and would miss its first events.
+    await w.spawnManager();
     await Promise.all([
       w.join('ann', ['work', 'held'].map(echo), { concurrency: 2 }),
       w.join('bob', echo('queued')),
