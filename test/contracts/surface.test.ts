@@ -128,7 +128,9 @@ it('Redis keys and channels keep their names and types', () => {
     /^\w+/.exec(description)![0],
   ]);
   const now = Object.fromEntries(all);
-  expect(changesSinceReleases('redis', now, lost)).toEqual([]);
+  // Only releases up to 0.4 wrote the keys `unplaced`, which expire within an hour.
+  const changes = (before: unknown) => lost(before, now).filter((change) => !change.startsWith('muster:unplaced:'));
+  expect(changesSinceReleases('redis', now, changes)).toEqual([]);
 });
 
 it('exchanges, queues and bindings keep their declarations, since RabbitMQ rejects different arguments', () => {
