@@ -10,7 +10,8 @@ export interface Schema {
   readonly properties?: Readonly<Record<string, Schema>>;
   readonly additionalProperties?: Schema | boolean;
   readonly required?: readonly string[];
-  readonly items?: Schema;
+  /** false: a tuple, whose `maxItems` says the same. */
+  readonly items?: Schema | false;
   readonly anyOf?: readonly Schema[];
   readonly oneOf?: readonly Schema[];
   readonly $defs?: Readonly<Record<string, Schema>>;
@@ -62,7 +63,7 @@ export function schemaChanges(before: Source, now: Source, direction: Direction)
         const same = current.properties?.[field] ?? restOf(current);
         return same === undefined ? [`${at}/${field} is gone`] : changes(schema, same, `${at}/${field}`);
       }),
-      ...(old.items === undefined ? [] : changes(old.items, current.items ?? {}, `${at}[]`)),
+      ...(old.items ? changes(old.items, current.items || {}, `${at}[]`) : []),
       ...(typeof old.additionalProperties !== 'object'
         ? []
         : changes(old.additionalProperties, restOf(current) ?? {}, `${at}/*`)),
