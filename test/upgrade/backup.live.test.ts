@@ -12,7 +12,7 @@ import { world } from '../support/world.js';
 import type { ScenarioRecording } from './recording.js';
 import { isTested, readFixture, SINCE_0_2 } from './releases.js';
 import { restore } from './restore.js';
-import { AGENT_OPTIONS, type Effect, offersOf, SETTINGS } from './scenarios/offers.js';
+import { AGENT_OPTIONS, type Effect, offersOf } from './scenarios/offers.js';
 import { startService } from './scenarios/service.js';
 
 const SCENARIO = 'a workflow that waits for an approval, which is given';
@@ -49,7 +49,6 @@ function testBackup(release: string): void {
     const blobs = pathToFileURL(join(folder, 'blobs')).href;
     const w = await world({
       settings: {
-        ...SETTINGS,
         MUSTER_ISOLATION: 'none',
         WORKSPACE_DIR: directory,
         MUSTER_BLOBS: blobs,

@@ -1,4 +1,4 @@
-// The planner of the version in a folder, for planner.live.test.ts.
+// The planner of the version in a folder, for planner.full.test.ts.
 const { join } = require('node:path');
 const { createOpenAI } = require('@ai-sdk/openai');
 

@@ -13,7 +13,7 @@ import type { World } from '../support/world.js';
 import type { RecordedScenario, ScenarioRecording } from './recording.js';
 import { BeforeUpgrade } from './scenarios/before-upgrade.js';
 import { levelOf, SCENARIOS, type Suite, usesPostgres, usesPython } from './scenarios/index.js';
-import { type Effect, offersOf, SETTINGS } from './scenarios/offers.js';
+import { type Effect, offersOf } from './scenarios/offers.js';
 import { spawnPythonAgent } from './scenarios/python.js';
 import { BLOB_THRESHOLD, LAST_PHASE_MS, type Scenario, UNOFFERED } from './scenarios/scenario.js';
 import { startService } from './scenarios/service.js';
@@ -149,7 +149,6 @@ async function main(suite: Suite): Promise<void> {
   // Inside the checkout, which record.cjs deletes and whose path it removes from the recording.
   mkdirSync('blobs', { recursive: true });
   const settings = {
-    ...SETTINGS,
     MUSTER_BLOBS: pathToFileURL('blobs').href,
     MUSTER_BLOB_THRESHOLD: BLOB_THRESHOLD,
     MUSTER_ISOLATION: 'none',

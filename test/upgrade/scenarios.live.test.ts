@@ -24,7 +24,7 @@ import { restore } from './restore.js';
 import { AfterUpgrade } from './scenarios/after-upgrade.js';
 import { APPROVED_AT_02 } from './scenarios/defaults-0.2-workflows.js';
 import { levelOf, type Suite, scenarioNamed, usesPostgres, usesPython } from './scenarios/index.js';
-import { AGENT_OPTIONS, type Effect, offersOf, SETTINGS } from './scenarios/offers.js';
+import { AGENT_OPTIONS, type Effect, offersOf } from './scenarios/offers.js';
 import { spawnPythonAgent } from './scenarios/python.js';
 import { ROUTED } from './scenarios/routes.js';
 import { DOWNTIME_MS, type Job, UNOFFERED } from './scenarios/scenario.js';
@@ -147,7 +147,6 @@ function testRecording(release: string, suite: Suite, depth: Depth): void {
     blobs = mkdtempSync(join(tmpdir(), 'muster-blobs-'));
     directory = mkdtempSync(join(tmpdir(), 'muster-workspaces-'));
     const settings = {
-      ...SETTINGS,
       MUSTER_ISOLATION: 'none',
       WORKSPACE_DIR: directory,
       ...(fixture.blobs && { MUSTER_BLOBS: pathToFileURL(blobs).href }),

@@ -23,8 +23,6 @@ export type Offers = {
   readonly queued: readonly Offer[];
 };
 
-/** Releases up to 0.6 put several tasks of the capability `packed` into one message. Later ones ignore the setting. */
-export const SETTINGS: Readonly<Record<string, string>> = { MUSTER_PACK: 'packed' };
 /** Each step that hangs holds a slot. */
 export const AGENT_OPTIONS = { concurrency: 50 };
 
