@@ -12,6 +12,7 @@ export class Channels<T> {
   readonly #subscriber: Redis;
   readonly #listeners = new Map<string, Set<(message: T) => void>>();
   readonly #missed = new Set<() => void>();
+  #retry: NodeJS.Timeout | undefined;
 
   /**
    * `subscriber`: a connection in subscribe mode, which may be shared. `read`: parses a message, once for all its
@@ -32,6 +33,9 @@ export class Channels<T> {
   /**
    * Resolves once Redis has accepted the subscription. Rejects with STORE_UNAVAILABLE, leaving the listener
    * unregistered. `missed` is called after resubscribing on a reconnect, since messages may have been lost.
+   *
+   * A full Redis may refuse subscriptions, although only running processes can free its memory. The call then resolves,
+   * and the subscription is repeated as after a reconnect.
    */
   async listen(channel: string, listener: (message: T) => void, missed?: () => void): Promise<Cancel> {
     // Wrapped, so that the same function can be registered twice, each with its own Cancel.
@@ -49,10 +53,14 @@ export class Channels<T> {
     try {
       await this.#subscriber.subscribe(channel);
     } catch (error) {
-      off();
-      throw storeError(error);
+      const failure = storeError(error);
+      if (failure.details.refusal !== 'OOM') {
+        off();
+        throw failure;
+      }
+      this.#retryLater(error);
     }
-    // Registered only now: a first subscription cannot have missed anything.
+    // Registered only now: a subscription that Redis has accepted cannot have missed anything.
     this.#missed.add(notifyMissed);
     return off;
   }
@@ -61,18 +69,24 @@ export class Channels<T> {
    * Runs after a reconnect. ioredis can resubscribe too, but if the connection broke again before the response, it
    * would forget the channels and terminate the process with an unhandled error.
    */
-  async #resubscribe(isRepeated = false): Promise<void> {
-    if (this.#listeners.size === 0) return;
+  async #resubscribe(): Promise<void> {
     try {
-      await this.#subscriber.subscribe(...this.#listeners.keys());
+      if (this.#listeners.size > 0) await this.#subscriber.subscribe(...this.#listeners.keys());
+      clearTimeout(this.#retry);
+      this.#retry = undefined;
       // Iterate over a copy, since a listener may subscribe again.
       for (const notifyMissed of [...this.#missed]) notifyMissed();
     } catch (error) {
       // If the connection broke, this method is called again after the next reconnect.
-      if (this.#subscriber.status !== 'ready') return;
-      if (!isRepeated) this.#subscriber.emit(UNSUBSCRIBED, error);
-      setTimeout(() => void this.#resubscribe(true), AGAIN_MS).unref();
+      if (this.#subscriber.status === 'ready') this.#retryLater(error);
     }
+  }
+
+  /** Reports only the first of consecutive failures. */
+  #retryLater(error: unknown): void {
+    if (this.#retry === undefined) this.#subscriber.emit(UNSUBSCRIBED, error);
+    clearTimeout(this.#retry);
+    this.#retry = setTimeout(() => void this.#resubscribe(), AGAIN_MS).unref();
   }
 
   /**

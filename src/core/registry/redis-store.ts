@@ -5,9 +5,10 @@ import { inBatches } from '../../base/in-batches.js';
 import { isAlive, keepsStoreConnection } from '../../base/instances.js';
 import type { NameRange } from '../../base/name-range.js';
 import { Channels } from '../../base/redis/channels.js';
-import { type Command, serverTime, writeAll } from '../../base/redis/commands.js';
+import { type Command, readInfo, serverTime, writeAll } from '../../base/redis/commands.js';
 import { pairs } from '../../base/redis/fields.js';
 import { batchedOn } from '../../base/redis/in-process.js';
+import { memoryOf, reaches, WATERMARK_PERCENT } from '../../base/redis/memory.js';
 import { type Argument, jsonForLua, loadScript, type ScriptRunner, scriptRunner } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { type Cancel, type Clock, type Random, systemClock, systemRandom } from '../../base/time/clock.js';
@@ -170,6 +171,11 @@ export class RedisAgentStore implements AgentStore {
     return replies.map(([outcome, what]) => (outcome === 'none' ? ({ none: what } as Reservation) : { agent: what }));
   }
 
+  async #isFull(): Promise<boolean> {
+    const info = await withStoreErrors(() => readInfo(this.#redis, 'memory'), 'info');
+    return reaches(memoryOf(info), WATERMARK_PERCENT);
+  }
+
   async silent(afterLossMs = 0): ReturnType<AgentStore['silent']> {
     const keys = this.#keys;
     const now = await this.#time();
@@ -186,6 +192,8 @@ export class RedisAgentStore implements AgentStore {
         entry.subscribers = Number(counts[2 * i + 1]);
       });
     }
+    // A full Redis may refuse subscriptions, so only an expired lease then proves that a process is gone.
+    if (live.some(({ subscribers }) => subscribers === 0) && (await this.#isFull())) this.#processes.reset();
     const gone = this.#processes.poll(live, this.#clock.monotonic());
     const dead = live.filter(({ instance }) => gone.has(instance)).flatMap(({ instance, lease }) => [instance, lease]);
     const replies = (await this.#run('silent', [afterLossMs, ...dead])) as [

@@ -1,9 +1,11 @@
 // Above the watermark, new work is refused or waits, and everything else works even above maxmemory. It uses a private
 // Redis, since the limit applies to the whole server.
+
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { exchangeName, taskKey } from '../../../src/base/bus/topology.js';
+import { NEVER_SEEN_GONE_AFTER_MS } from '../../../src/core/registry/process-watch.js';
 import { capability, workflow } from '../../../src/index.js';
 import { type Services, startServices } from '../../../src/interfaces/local/services.js';
 import { FEATURES, operationsOf } from '../../../src/interfaces/operations/catalog.js';
@@ -28,12 +30,15 @@ beforeEach(async () => {
   await w.redis.config('RESETSTAT');
 });
 afterEach(async () => {
-  const errors = await w.redis.info('errorstats');
+  const statistics = await w.redis.info('errorstats', 'commandstats');
   await makeRoom();
   await http.stop();
   await w.close();
   // Also covers the background loops, whose failures no caller sees.
-  expect(errors).not.toMatch(/OOM|EXECABORT/);
+  const count = (pattern: RegExp): number => Number(pattern.exec(statistics)?.[1] ?? 0);
+  // Since 7.4.9, Redis refuses subscriptions when it is full.
+  expect(count(/errorstat_OOM:count=(\d+)/)).toBe(count(/cmdstat_subscribe:.*rejected_calls=(\d+)/));
+  expect(statistics).not.toContain('EXECABORT');
 });
 
 const fill = () => w.redis.config('SET', 'maxmemory', '1');
@@ -130,7 +135,37 @@ it('finishes accepted work above maxmemory, with agents and managers that start 
   const { task } = w.seen('task.completed', { capability: 'pack' })[0]!;
   expect((await http.ask(`GET /api/v1/tasks/${task}/logs`)).text).toContain('packing');
   expect((await http.ask(`GET /api/v1/tasks/${task}/stream`)).text).toContain('a chunk');
-  expect(w.seen('loop.failed')).toEqual([]);
+  expect(w.seen('loop.failed', ({ loop }) => loop !== 'notices')).toEqual([]);
+});
+
+it('reclaims no task of an agent that starts above maxmemory, and notifies it once there is room', async () => {
+  const { id } = await w.client.submit('hold');
+  await w.manager();
+  await fill();
+  const { promise: released, resolve: release } = Promise.withResolvers<null>();
+  const ann = await w.join(
+    'ann',
+    capability('hold').handle(() => released),
+  );
+  try {
+    await w.until('task.started', { task: id });
+    const { agents } = w.client.instance.ports;
+    // Longer than the managers need to find a killed process.
+    const until = performance.now() + NEVER_SEEN_GONE_AFTER_MS;
+    await eventually(
+      async () => expect(await agents.silent()).toEqual([]),
+      () => performance.now() > until,
+    );
+    await makeRoom();
+    await eventually(
+      () => w.redis.pubsub('NUMSUB', `${w.prefix}:instance:${ann.client.instance.id}`),
+      ([, subscribers]) => subscribers === 1,
+    );
+  } finally {
+    release(null);
+  }
+  await w.client.result(id);
+  expect(await w.client.task(id)).toMatchObject({ attempt: 1, lost_attempts: 0 });
 });
 
 it('performs every read and every administrative operation above maxmemory', async () => {
