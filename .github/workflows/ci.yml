@@ -1,4 +1,4 @@
-# The two tiers of .ci/run, in shards, and the release files. See docs/internals/testing.md.
+# The two tiers of .ci/run, and the release files. See docs/internals/testing.md.
 name: CI
 
 on:
@@ -21,12 +21,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        script:
-          - test
-          - test:integration -- --shard=1/4
-          - test:integration -- --shard=2/4
-          - test:integration -- --shard=3/4
-          - test:integration -- --shard=4/4
+        script: [test, 'test:integration']
     # As root on Debian, the tests install their servers. --init reaps the processes that they kill.
     container:
       image: python:3.15-bookworm

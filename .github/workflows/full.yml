@@ -1,9 +1,10 @@
-# The parts of `npm run test:full`, each with a fresh seed. `containers` is left out, because it needs a privileged host.
+# The parts of `npm run test:full`, each with a fresh seed. `containers` is left out, because it needs a privileged host,
+# and `system`, because all these parts use Debian's servers.
 name: Full tests
 
 on:
   schedule:
-    - cron: '17 3 * * 1'
+    - cron: '17 3 * * *'
   workflow_dispatch:
 
 permissions:

@@ -41,7 +41,8 @@ const GUARANTEES = {
   G10: ['faults/broker-alarms.live.test.ts'],
   G11: ['modules/collaboration/votes/rules.test.ts', 'modules/collaboration/votes/redis-store.live.test.ts'],
   G12: [
-    'upgrade/',
+    'upgrade/*.live.test.ts',
+    'upgrade/fixtures.test.ts',
     'contracts/surface.test.ts',
     'contracts/versions.test.ts',
     'python/api.live.test.ts',

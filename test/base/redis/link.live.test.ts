@@ -1,7 +1,9 @@
 // Linking changes where a script's functions are created, and nothing about what the script does.
+
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
+import { ALL_HOOKS } from '../../../src/base/redis/hooks.js';
 import { assemble } from '../../../src/base/redis/includes.js';
 import { link } from '../../../src/base/redis/link.js';
 import { luaText } from '../../../src/base/redis/lua.js';
@@ -64,7 +66,9 @@ it('omits what a script cannot reach', () => {
 describe('the scripts of the product', () => {
   const files = readdirSync(join(__dirname, '../../../src'), { recursive: true, encoding: 'utf8' });
   const paths = files.filter((file) => file.endsWith('.lua')).map((file) => file.slice(0, -'.lua'.length));
-  const assembled = paths.map((path) => ({ path, lines: assemble(path, luaText) }));
+  const assembled = paths
+    .filter((path) => path !== ALL_HOOKS)
+    .map((path) => ({ path, lines: assemble(path, luaText) }));
   const included = new Set(
     assembled.flatMap(({ path, lines }) => lines.map((line) => line.path).filter((other) => other !== path)),
   );

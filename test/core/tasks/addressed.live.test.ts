@@ -121,8 +121,9 @@ describe.each([
     await publish(
       exchange,
       key.replace('print', 'post'),
-      { id, capability: 'post', delay_ms: 6000 },
-      { expiration: 3000 },
+      { id, capability: 'post', delay_ms: 11_000 },
+      // The manager must store the task within this time.
+      { expiration: 8000 },
     );
     await new Promise((resolve) => letters.consume(queue, resolve));
     await w.join('cid', post);

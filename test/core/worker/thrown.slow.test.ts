@@ -109,7 +109,7 @@ describe('errorRecord', () => {
     const record = errorRecord(new Error('lost', { cause: refused }));
     expect(record).toMatchObject({
       code: 'Error',
-      cause: { code: 'ECONNREFUSED', stack: expect.stringContaining('thrown.live.test'), errors: [{ message: '::1' }] },
+      cause: { code: 'ECONNREFUSED', stack: expect.stringContaining('thrown.slow.test'), errors: [{ message: '::1' }] },
     });
     expect(errorRecord(JSON.parse(JSON.stringify(record)))).toEqual(record);
   });
@@ -191,7 +191,7 @@ describe('a handler that throws', () => {
   it('responds to requests with the error, without stack traces', async () => {
     const replies = await Promise.all(THROWN.map((_, n) => client.ask('thrower', 'throw', { n })));
     expect(replies.map(({ error }) => error?.code)).toEqual(THROWN.map(([, , code]) => code));
-    expect(JSON.stringify(replies)).not.toContain('thrown.live.test');
+    expect(JSON.stringify(replies)).not.toContain('thrown.slow.test');
   });
 
   it('survives a workspace that cannot be removed, which is reported to the operator', async () => {

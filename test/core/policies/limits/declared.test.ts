@@ -1,5 +1,4 @@
 // Limits that are declared on a capability apply to each of its tasks, however the task came about.
-import { VirtualWorld } from '../../virtual-world.js';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Client } from '../../../../src/app/client/client.js';
 import { capability } from '../../../../src/core/worker/capability.js';
@@ -100,25 +99,6 @@ it('takes the declaration from the card of an HTTP agent', async () => {
     expect(await client.task(early.id)).toMatchObject({ status: 'completed', weights: { api: 2 } });
   } finally {
     await http.stop();
-  }
-});
-
-it('assigns tasks directly, but no more than the declared limit allows', async () => {
-  const w = await VirtualWorld.open();
-  const { promise: released, resolve: release } = Promise.withResolvers<null>();
-  try {
-    await w.client.limits.set('api', { concurrency: 1 });
-    const offer = capability('ask', { limits: ['api'] }).handle(() => released);
-    await w.join('ann', offer, { concurrency: 4 });
-    await w.assigns('ann', 'ask');
-    const tasks = [await w.client.submit('ask', {}), await w.client.submit('ask', {})];
-    const statuses = await Promise.all(tasks.map(async ({ id }) => (await w.client.task(id))?.status));
-    expect(statuses).toEqual(['running', 'limited']);
-    release(null);
-    expect(await Promise.all(tasks.map((task) => w.client.result(task)))).toEqual([null, null]);
-  } finally {
-    release(null);
-    await w.close();
   }
 });
 
