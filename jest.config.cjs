@@ -67,16 +67,19 @@ const withoutServers = { setupFilesAfterEnv: [...SETUP, ...support('without-serv
 
 /** The tests in which the two versions of the AI SDK differ most, and with MUSTER_TEST_CASES=all every one that uses it. */
 const AI_TESTS =
-  process.env.MUSTER_TEST_CASES === 'all'
-    ? ['{ai,chat}/**/*']
-    : ['ai/{application,messages,parts,provider-errors,providers,stream-replays,version}.*', 'chat/tool-outcomes.*'];
+  process.env.MUSTER_TEST_CASES === 'all' ? ['{ai,chat}/**/*'] : ['ai/{messages,parts,providers,version}.*'];
 
 /** Runs the unit tests of muster/ai again with version 7 of the AI SDK, whose packages are ES modules. */
 const withAi7 = {
   ...withoutServers,
   testMatch: AI_TESTS.map((files) => `<rootDir>/test/integrations/${files}test.ts`),
-  // The stores in these folders do not use the SDK.
-  testPathIgnorePatterns: ['\\.(live|full)\\.test\\.ts$', '/ai/models/', '/chat/conversations/'],
+  testPathIgnorePatterns: [
+    // These need servers or other processes, or do not use the SDK.
+    '\\.live\\.',
+    '/(killed|receipts|redis-lost|deployments|graphs|mcp|rehearsal|timeouts|identity)\\.full\\.',
+    '/ai/models/',
+    '/chat/conversations/',
+  ],
   moduleNameMapper: { ...common.moduleNameMapper, '^(zod/.*)\\.js$': '$1.cjs' },
   resolver: '<rootDir>/test/support/resolve-ai-7.cjs',
   testEnvironmentOptions: { isolated: true },

@@ -1,5 +1,6 @@
 // Processes that die or pause exactly between two steps: between commit and publish, between settlement and ack, or
 // during a rescue. Each victim signals itself at its crash point, and the other processes must recover.
+
 import { readFileSync } from 'node:fs';
 import type { RunSpec, TaskSpec } from '../../src/core/tasks/contract.js';
 import { capability } from '../../src/core/worker/capability.js';
@@ -7,6 +8,7 @@ import { expectAllDoneOnce } from '../support/at-rest.js';
 import type { CrashPoint } from '../support/crash-point.js';
 import { eventually } from '../support/eventually.js';
 import type { TaskStep } from '../support/fleet-process.js';
+import { IS_FULL_RUN } from '../support/seeds.js';
 import { type Spawned, type World, world } from '../support/world.js';
 
 jest.setTimeout(400_000);
@@ -21,6 +23,7 @@ type Point = Omit<CrashPoint, 'how'>;
 const HOW = ['kill', 'pause'] as const;
 /**
  * Half of the points use a kill, and the others a pause. CRASH_HOW=both uses both at every point.
+ * Each point costs a process, so only the full run has those before a step.
  * CRASH_POINT='script settle' runs only the points with that name, to isolate a failure.
  */
 const chosen = (points: readonly Point[]): readonly CrashPoint[] =>
@@ -30,7 +33,7 @@ const chosen = (points: readonly Point[]): readonly CrashPoint[] =>
       const ways = process.env.CRASH_HOW === 'both' ? HOW : [isKilled ? HOW[0] : HOW[1]];
       return ways.map((how) => ({ ...point, how }));
     })
-    .filter(({ at }) => at.startsWith(process.env.CRASH_POINT ?? ''));
+    .filter(({ at, when }) => at.startsWith(process.env.CRASH_POINT ?? '') && (IS_FULL_RUN || when === 'after'));
 
 interface Victim {
   readonly process: Spawned;

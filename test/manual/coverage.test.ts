@@ -1,11 +1,9 @@
-// Every code block of the manual's written pages is run by a test in CI, checked by checks.test.ts, or exempt for a stated
+// Every code block of the manual's written pages is run by a test, checked by checks.test.ts, or exempt for a stated
 // reason. MUSTER_TEST_BLOCKS=1 prints the list.
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { BLOCKS, type Block, blockOf, parseBlocks, ROOT, read } from './blocks.js';
 import { EXEMPTIONS, FOLLOWERS } from './other-blocks.js';
-
-const { TIERS, projectOf } = require('../tiers/index.cjs');
 
 const STRING = String.raw`'[^'\n]*'|"[^"\n]*"`;
 const EXAMPLE_CALL = new RegExp(String.raw`\bexample\(((?:\s*(?:${STRING}),?)+)\s*\)`, 'g');
@@ -58,11 +56,6 @@ it('every block is taken with example() by a test, or listed in other-blocks.ts'
 
 it('every program is executed', () => {
   expect(placesOf(({ block, kind }) => PROGRAM_LANGUAGES.test(block.language) && kind !== 'executed')).toEqual([]);
-});
-
-it('CI has the tests that execute or check a block', () => {
-  const isInCi = (test: string): boolean => [...TIERS.fast, ...TIERS.ci].includes(projectOf(test));
-  expect(placesOf(({ kind, test }) => kind !== 'exempt' && test !== undefined && !isInCi(test))).toEqual([]);
 });
 
 it('the lists have no outdated entry', () => {

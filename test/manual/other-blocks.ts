@@ -1,5 +1,5 @@
 // The blocks of the manual that no call of example() takes: those that other tests read in their own way, and those that
-// cannot run in CI. Paths of tests are below test/.
+// cannot run in a test. Paths of tests are below test/.
 import { BLOCKS, type Block, blockOf } from './blocks.js';
 
 export interface Follower {
@@ -164,7 +164,8 @@ export const EXEMPTIONS: readonly Exemption[] = [
     ],
   },
   {
-    reason: 'They need servers that may be restarted. test/upgrade/backup.live.test.ts runs the lines for PostgreSQL in CI.',
+    reason:
+      'They need servers that may be restarted. test/upgrade/backup.live.test.ts runs the lines for PostgreSQL in CI.',
     instead: 'faults/backup-restore.full.test.ts',
     blocks: [
       ['operations/deployment', 'pg_dump'],

@@ -22,9 +22,9 @@ const UNFINISHED_WORK = [
   ...['handler', 'langgraph-js', 'python-langgraph'].map((way) => `${way} failing-tool@credit`),
 ];
 const plans = [
-  ...UNFINISHED_WORK.map(parsePlan),
-  ...['workflow incompatible@approval redis-lost@approved', 'http incompatible@approval'].map(parsePlan),
-  ...['kill@refund', 'cancel@approval', 'replay@refund'].map((strike) => parsePlan(`single-attempt ${strike}`)),
+  ...sampleOf(UNFINISHED_WORK).map(parsePlan),
+  ...sampleOf(['http incompatible@approval', 'workflow incompatible@approval redis-lost@approved']).map(parsePlan),
+  ...sampleOf(['kill@refund', 'cancel@approval', 'replay@refund']).map((at) => parsePlan(`single-attempt ${at}`)),
   // There are more disturbances than ways, and the fixed seed omits this one.
   parsePlan('handler queue@queued'),
   // Every way with one disturbance. The full run also has every way undisturbed.
@@ -32,7 +32,7 @@ const plans = [
     const [undisturbed, ...disturbed] = drawPlans(way, seed, 0);
     return sampleOf([disturbed[(i + seed) % DISTURBANCE_NAMES.length]!, undisturbed!]);
   }),
-  ...sampleOf(['pydantic-ai', 'langgraph-js']).map((way) => parsePlan(`${way} ${KILLS}`)),
+  ...sampleOf(['pydantic-ai', 'langgraph-js'], 0).map((way) => parsePlan(`${way} ${KILLS}`)),
 ];
 
 const testAll = (some: readonly Plan[]) => () =>

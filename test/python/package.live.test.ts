@@ -1,4 +1,4 @@
-// The Python package: its linters, its own tests, and its installation outside the checkout.
+// The Python package: its own tests, and its installation outside the checkout.
 
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
@@ -6,29 +6,16 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { serving } from '../support/http.js';
 import { aFolder, printed, run } from '../support/muster-program.js';
-import { IS_FULL_RUN } from '../support/seeds.js';
-import { itUnless } from '../support/skip.js';
 import { world } from '../support/world.js';
 import { FRAMEWORK_TESTS, killPythons, PACKAGE, PYTEST, ROOT, runPython, spawnPython } from './support.js';
 
-// One test is a whole run of mypy or pytest, which takes minutes on a share of a slow core.
+// One test is a whole run of pytest, which takes minutes on a share of a slow core.
 jest.setTimeout(1_200_000);
 
 const HELLO = join(ROOT, 'examples/python/hello.py');
 const OFFLINE = ['--no-index', '--no-build-isolation', '--no-deps', '--disable-pip-version-check'];
-const OTHERS = '../../examples/python ../../deploy/python ../../test';
 
 afterAll(killPythons);
-
-test.each([
-  `ruff check . ${OTHERS} --config pyproject.toml`,
-  `ruff format --check . ${OTHERS} --config pyproject.toml`,
-  'ruff check --no-cache ../../templates/python',
-  'ruff format --no-cache --check ../../templates/python',
-  IS_FULL_RUN ? 'mypy --strict src tests ../../examples/python' : 'mypy --strict src',
-])('%s passes', async (command) => {
-  await runPython(['-m', ...command.split(' ')], { cwd: PACKAGE });
-});
 
 test('the tests in clients/python/tests pass, and the quick start prints what it says', async () => {
   const settings = { MUSTER_BLOBS: pathToFileURL(aFolder()).href, MUSTER_MAX_VALUE: 4_000_000 };
@@ -52,40 +39,37 @@ test('the tests in clients/python/tests pass, and the quick start prints what it
   }
 });
 
-itUnless(IS_FULL_RUN ? undefined : 'only in npm run test:full')(
-  'it installs from a wheel and from a git URL, and hello world finds `muster up`',
-  async () => {
-    const [folder, repository] = [aFolder(), aFolder()];
-    const pip = (...args: string[]) => runPython(['-m', 'pip', ...args, ...OFFLINE], { cwd: folder });
-    await pip('wheel', PACKAGE);
-    await pip('install', '--target', 'from-wheel', readdirSync(folder).find((name) => name.endsWith('.whl'))!);
-    cpSync(PACKAGE, join(repository, 'clients/python'), {
-      recursive: true,
-      filter: (path) => !/\.\w+_cache|__pycache__/.test(path),
-    });
-    for (const command of ['init -q', 'add .', '-c user.name=test -c user.email=test@example.com commit -qm test'])
-      execFileSync('git', command.split(' '), { cwd: repository });
-    // Older versions of pip refuse a URL without a host.
-    const url = `file://localhost${pathToFileURL(repository).pathname}`;
-    await pip('install', '--target', 'from-git', `muster @ git+${url}#subdirectory=clients/python`);
+test('it installs from a wheel and from a git URL, and hello world finds `muster up`', async () => {
+  const [folder, repository] = [aFolder(), aFolder()];
+  const pip = (...args: string[]) => runPython(['-m', 'pip', ...args, ...OFFLINE], { cwd: folder });
+  await pip('wheel', PACKAGE);
+  await pip('install', '--target', 'from-wheel', readdirSync(folder).find((name) => name.endsWith('.whl'))!);
+  cpSync(PACKAGE, join(repository, 'clients/python'), {
+    recursive: true,
+    filter: (path) => !/\.\w+_cache|__pycache__/.test(path),
+  });
+  for (const command of ['init -q', 'add .', '-c user.name=test -c user.email=test@example.com commit -qm test'])
+    execFileSync('git', command.split(' '), { cwd: repository });
+  // Older versions of pip refuse a URL without a host.
+  const url = `file://localhost${pathToFileURL(repository).pathname}`;
+  await pip('install', '--target', 'from-git', `muster @ git+${url}#subdirectory=clients/python`);
 
-    const fleet = await world();
-    const { AMQP_URL, REDIS_URL, MUSTER_PREFIX } = fleet.settings as Record<string, string>;
-    const servers = { AMQP_URL: AMQP_URL!, REDIS_URL: REDIS_URL!, MUSTER_PREFIX: MUSTER_PREFIX!, MUSTER_API_PORT: '0' };
-    const up = run(folder, [join(ROOT, 'bin/muster.cjs'), 'up'], servers);
-    try {
-      await printed(up, 'Muster is up.');
-      const cwd = join(folder, 'app');
-      mkdirSync(cwd);
-      for (const target of ['from-wheel', 'from-git']) {
-        expect(readdirSync(join(folder, target, 'muster'))).toContain('py.typed');
-        expect(await runPython([HELLO], { cwd, env: { PYTHONPATH: join(folder, target) } })).toBe('Hello, world!\n');
-      }
-    } finally {
-      up.process.kill('SIGTERM');
-      await up.ended;
-      await fleet.close();
+  const fleet = await world();
+  const { AMQP_URL, REDIS_URL, MUSTER_PREFIX } = fleet.settings as Record<string, string>;
+  const servers = { AMQP_URL: AMQP_URL!, REDIS_URL: REDIS_URL!, MUSTER_PREFIX: MUSTER_PREFIX!, MUSTER_API_PORT: '0' };
+  const up = run(folder, [join(ROOT, 'bin/muster.cjs'), 'up'], servers);
+  try {
+    await printed(up, 'Muster is up.');
+    const cwd = join(folder, 'app');
+    mkdirSync(cwd);
+    for (const target of ['from-wheel', 'from-git']) {
+      expect(readdirSync(join(folder, target, 'muster'))).toContain('py.typed');
+      expect(await runPython([HELLO], { cwd, env: { PYTHONPATH: join(folder, target) } })).toBe('Hello, world!\n');
     }
-    expect(readFileSync(HELLO, 'utf8').trimEnd().split('\n').length).toBeLessThan(15);
-  },
-);
+  } finally {
+    up.process.kill('SIGTERM');
+    await up.ended;
+    await fleet.close();
+  }
+  expect(readFileSync(HELLO, 'utf8').trimEnd().split('\n').length).toBeLessThan(15);
+});

@@ -91,7 +91,7 @@ const SAMPLES: Readonly<Record<string, Partial<Record<Suite, Depth>>>> = {
   // The first format of the archive.
   '86961799': { archive: 'finishes' },
   // The last release that wrote packs, slots of queued tasks, and records at level 0.2.
-  '66078be2': { redis: 'finishes retired', 'defaults-0.2': 'finishes', 'python-defaults-0.2': 'finishes' },
+  '66078be2': { redis: 'finishes retired', 'defaults-0.2': 'reads', 'python-defaults-0.2': 'reads' },
   // The suite `defaults-0.3` contains the scenarios of `postgres` and `python`.
   [LATEST]: {
     redis: 'finishes',

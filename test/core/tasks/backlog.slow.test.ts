@@ -8,6 +8,7 @@ import { readyTasks } from '../../../src/core/queue/task/answers.js';
 import { agent, capability } from '../../../src/index.js';
 import { ManualWorld } from '../../../src/interfaces/testing/index.js';
 import { worldOf } from '../../support/embedded.js';
+import { caseCount, IS_FULL_RUN } from '../../support/seeds.js';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
@@ -61,10 +62,10 @@ describe.each(Object.entries(ENTRANCES))('%s tasks', (_, send) => {
     await world.advance(2000);
   };
 
-  it('keep one message each for a day', async () => {
+  it('keep one message each for hours', async () => {
     const ann = await startDrained();
     await sendAll(numbers(300));
-    await world.advance(24 * HOUR_MS);
+    await world.advance(caseCount(24) * HOUR_MS);
     expect(await queued()).toBe(300);
     await world.until(ann.stop());
   });
@@ -162,70 +163,74 @@ it.each([
   await world.until(ann.stop());
 });
 
-describe('a long queue', () => {
-  const COUNT = LONG_QUEUE + 100;
-  /** Running all of them takes about 20 s of CPU time, which other files compete for. */
-  const RUN_ALL_MS = 300_000;
+// These take more than a minute of CPU time.
+if (IS_FULL_RUN)
+  describe('a long queue', () => {
+    const COUNT = LONG_QUEUE + 100;
+    /** Running all of them takes about 20 s of CPU time, which other files compete for. */
+    const RUN_ALL_MS = 300_000;
 
-  /** Fills the queue, and waits until each task has had its first check. */
-  async function fill() {
-    const ann = await startDrained();
-    await world.until(Promise.all(numbers(COUNT).map(ENTRANCES.published)));
-    await world.advance(11 * MINUTE_MS);
-    return ann;
-  }
+    /** Fills the queue, and waits until each task has had its first check. */
+    async function fill() {
+      const ann = await startDrained();
+      await world.until(Promise.all(numbers(COUNT).map(ENTRANCES.published)));
+      await world.advance(11 * MINUTE_MS);
+      return ann;
+    }
 
-  async function checkedInTenMinutes(): Promise<Set<string>> {
-    const spy = jest.spyOn(worldOf(world.client).server, 'evaluate');
-    await world.advance(10 * MINUTE_MS + 5000);
-    const due = spy.mock.results.flatMap(({ value }, i) => (spy.mock.calls[i]![0].path.endsWith('/due') ? value : []));
-    spy.mockRestore();
-    return new Set(readyTasks(due.map(([task]) => task)).map(({ id }) => id));
-  }
+    async function checkedInTenMinutes(): Promise<Set<string>> {
+      const spy = jest.spyOn(worldOf(world.client).server, 'evaluate');
+      await world.advance(10 * MINUTE_MS + 5000);
+      const due = spy.mock.results.flatMap(({ value }, i) =>
+        spy.mock.calls[i]![0].path.endsWith('/due') ? value : [],
+      );
+      spy.mockRestore();
+      return new Set(readyTasks(due.map(([task]) => task)).map(({ id }) => id));
+    }
 
-  it('has only its oldest tasks checked every ten minutes', async () => {
-    const ann = await fill();
-    expect([(await checkedInTenMinutes()).size, await queued()]).toEqual([250, COUNT]);
-    await world.until(ann.stop());
-  });
-
-  it(
-    'gets all its messages back within ten minutes of a purge',
-    async () => {
+    it('has only its oldest tasks checked every ten minutes', async () => {
       const ann = await fill();
-      await lose(COUNT);
-      await world.until(ports().agents.setDraining('ann', false));
-      await world.advance(10 * MINUTE_MS);
-      expect(ran.toSorted()).toEqual(numbers(COUNT).sort());
+      expect([(await checkedInTenMinutes()).size, await queued()]).toEqual([250, COUNT]);
       await world.until(ann.stop());
-    },
-    RUN_ALL_MS,
-  );
+    });
 
-  it('is checked in full while its oldest tasks are queued at its end', async () => {
-    const ann = await fill();
-    await lose(300);
-    const { dispatcher } = world.client.instance;
-    await world.until(Promise.all(numbers(300).map((n) => dispatcher.replaceMessage(`t${n}`))));
-    await world.advance(11 * MINUTE_MS);
-    expect((await checkedInTenMinutes()).size).toBe(COUNT);
-    await world.until(ann.stop());
-  });
+    it(
+      'gets all its messages back within ten minutes of a purge',
+      async () => {
+        const ann = await fill();
+        await lose(COUNT);
+        await world.until(ports().agents.setDraining('ann', false));
+        await world.advance(10 * MINUTE_MS);
+        expect(ran.toSorted()).toEqual(numbers(COUNT).sort());
+        await world.until(ann.stop());
+      },
+      RUN_ALL_MS,
+    );
 
-  it(
-    'gets back a lost message from its end when the tasks before it have started',
-    async () => {
+    it('is checked in full while its oldest tasks are queued at its end', async () => {
       const ann = await fill();
-      await world.advance(10 * MINUTE_MS);
-      const { bus } = ports();
-      const deliveries = await Promise.all(numbers(COUNT).map(() => bus.get(QUEUE)));
-      deliveries.pop()!.ack();
-      for (const delivery of deliveries) delivery!.requeue();
-      await world.until(ports().agents.setDraining('ann', false));
-      await world.advance(MINUTE_MS);
-      expect(ran.toSorted()).toEqual(numbers(COUNT).sort());
+      await lose(300);
+      const { dispatcher } = world.client.instance;
+      await world.until(Promise.all(numbers(300).map((n) => dispatcher.replaceMessage(`t${n}`))));
+      await world.advance(11 * MINUTE_MS);
+      expect((await checkedInTenMinutes()).size).toBe(COUNT);
       await world.until(ann.stop());
-    },
-    RUN_ALL_MS,
-  );
-});
+    });
+
+    it(
+      'gets back a lost message from its end when the tasks before it have started',
+      async () => {
+        const ann = await fill();
+        await world.advance(10 * MINUTE_MS);
+        const { bus } = ports();
+        const deliveries = await Promise.all(numbers(COUNT).map(() => bus.get(QUEUE)));
+        deliveries.pop()!.ack();
+        for (const delivery of deliveries) delivery!.requeue();
+        await world.until(ports().agents.setDraining('ann', false));
+        await world.advance(MINUTE_MS);
+        expect(ran.toSorted()).toEqual(numbers(COUNT).sort());
+        await world.until(ann.stop());
+      },
+      RUN_ALL_MS,
+    );
+  });

@@ -1,16 +1,17 @@
 // Redis and the embedded server agree on every response, stored value and notification, for any command sequence.
-// MUSTER_MODEL_OPS sets the total number of commands (default 8,000). They are the same in each run unless
+// MUSTER_MODEL_OPS sets the total number of commands (8,000 in the full run). They are the same in each run unless
 // MUSTER_TEST_SEED=N is set. MUSTER_MODEL_SEED repeats one sequence. A failing sequence is shrunk before it is
 // reported.
+
 import type { Verdict } from '../../../src/core/queue/attempt/store.js';
 import type { NewRun, NewTask } from '../../../src/core/queue/submit/store.js';
 import { drawn, play, repeated, report } from '../../support/both-stores.js';
 import { limitStep } from '../../support/limit-commands.js';
-import { seedOr } from '../../support/seeds.js';
+import { caseCount, seedOr } from '../../support/seeds.js';
 import { lockStep, OFFERS, suspectStep } from '../../support/suspect-commands.js';
 import { randomStep, type Step } from '../../support/task-commands.js';
 
-const OPERATIONS = Number(process.env.MUSTER_MODEL_OPS ?? 8000);
+const OPERATIONS = Number(process.env.MUSTER_MODEL_OPS ?? caseCount(8000));
 const SEED = process.env.MUSTER_MODEL_SEED;
 
 it.each([

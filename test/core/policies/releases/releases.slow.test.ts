@@ -35,11 +35,11 @@ releasesSuite(open, caseCount(20));
 deploymentsSuite(open);
 
 it.each(testSeeds(caseCount(5)))(
-  'follows the rules through a month of deployments (seed %d)',
+  'follows the rules through days of deployments (seed %d)',
   async (seed) => {
     const stage = await open();
     try {
-      await new Month(stage).run(seed, 30);
+      await new Month(stage).run(seed, caseCount(30));
     } finally {
       await stage.close();
     }

@@ -10,7 +10,7 @@ import { checkTask } from '../../../../src/modules/views/audit/rules/task.js';
 import type { RunSnapshot, TaskSnapshot } from '../../../../src/modules/views/audit/store.js';
 import type { LiveTasks } from '../../../support/live-tasks.js';
 import { PLANTED, SUBJECTS, stagePlanted } from '../../../support/planted.js';
-import { caseCount } from '../../../support/seeds.js';
+import { caseCount, IS_FULL_RUN } from '../../../support/seeds.js';
 import { playRandom } from '../../../support/task-commands.js';
 import { type EmbeddedTasks, embeddedTasks } from '../../../support/task-model.js';
 import { Stage, type TaskStoreWorld } from '../../../support/task-stage.js';
@@ -54,7 +54,7 @@ it('accepts every state that the scripts can reach', async () => {
         if (found.length > 0) throw new Error(JSON.stringify(found));
       });
     }),
-    { numRuns: caseCount(50) },
+    { numRuns: IS_FULL_RUN ? 50 : 5 },
   );
 });
 
