@@ -3,5 +3,5 @@ extends: [recommended-strict]
 rules:
   # Probes and documents need no credentials and take no input.
   operation-4xx-response: off
-  # What answers 101 has no answer of 200: a WebSocket. Every other operation is called with success in test/interfaces/api/document.live.test.ts.
+  # What answers 101 has no answer of 200: a WebSocket. Every other operation is called with success in test/interfaces/api/document.full.test.ts.
   operation-2xx-response: off

@@ -1,5 +1,5 @@
 // Prints the SDK reference as JSON: its pages, made from the declarations and doc comments in src/, and the public names
-// that have no description. test/contracts/sdk.slow.test.ts compares the pages, and writes them for `npm run generate`.
+// that have no description. test/contracts/sdk.full.test.ts compares the pages, and writes them for `npm run generate`.
 // TypeDoc and API Extractor need the compiler API of TypeScript 6, so this uses the API of the project's own compiler.
 import { fileURLToPath } from 'node:url';
 import { SyntaxKind } from 'typescript/ast';

@@ -38,12 +38,12 @@ const RELEASES_EXAMPLE = 'Example: three incompatible releases';
 
 /** The first that fits counts. */
 export const FOLLOWERS: readonly Follower[] = [
-  follows('e2e/readme.live.test.ts', 'README', ({ section }) => section.startsWith('Publish a task')),
-  follows('e2e/tutorial.live.test.ts', 'start/tutorial'),
-  follows('e2e/production.live.test.ts', 'start/production'),
-  follows('e2e/production.live.test.ts', 'guides/changes'),
-  follows('e2e/production.live.test.ts', 'guides/releases', ({ section }) => section === RELEASES_EXAMPLE),
-  follows('interfaces/api/page.live.test.ts', 'integrations/http', isCommandOrResponse),
+  follows('e2e/readme.full.test.ts', 'README', ({ section }) => section.startsWith('Publish a task')),
+  follows('e2e/tutorial.full.test.ts', 'start/tutorial'),
+  follows('e2e/production.full.test.ts', 'start/production'),
+  follows('e2e/production.full.test.ts', 'guides/changes'),
+  follows('e2e/production.full.test.ts', 'guides/releases', ({ section }) => section === RELEASES_EXAMPLE),
+  follows('interfaces/api/page.full.test.ts', 'integrations/http', isCommandOrResponse),
   ...['lib/orders.ts', 'worker.ts', 'app/api/orders/route.ts', 'lib/muster.ts', 'telemetry.ts'].map((file) =>
     runsBlock(
       'e2e/application.live.test.ts',
@@ -55,22 +55,22 @@ export const FOLLOWERS: readonly Follower[] = [
   runsBlock('e2e/application.live.test.ts', 'guides/models', '// models.ts', 'models.ts'),
   runsBlock('e2e/hello.live.test.ts', 'README', "agent('greeter'"),
   runsBlock('sim/docs.slow.test.ts', 'guides/testing', 'await simulate('),
-  runsBlock('interfaces/mcp/exposed.live.test.ts', 'integrations/mcp', '"words":3'),
-  runsBlock('python/package.live.test.ts', 'integrations/python', 'Checked api.py'),
-  runsBlock('adoption/adoption.live.test.ts', 'integrations/rabbitmq', 'const unwrap'),
-  runsBlock('app/telemetry/step-spans.live.test.ts', 'operations/tracing', 'langchain.com'),
+  runsBlock('interfaces/mcp/exposed.full.test.ts', 'integrations/mcp', '"words":3'),
+  runsBlock('python/package.full.test.ts', 'integrations/python', 'Checked api.py'),
+  runsBlock('adoption/adoption.full.test.ts', 'integrations/rabbitmq', 'const unwrap'),
+  runsBlock('app/telemetry/step-spans.full.test.ts', 'operations/tracing', 'langchain.com'),
   runsFiles('e2e/hello.live.test.ts', /^(hello\.mjs|two-processes\/)/),
-  runsFiles('e2e/incident.live.test.ts', /^incident\.mjs/),
-  runsFiles('core/data/values/values.slow.test.ts', /^large-result\.mjs/),
-  runsFiles('interfaces/mcp/exposed.live.test.ts', /^mcp-tools\.mjs/),
+  runsFiles('e2e/incident.full.test.ts', /^incident\.mjs/),
+  runsFiles('core/data/values/values-in-memory.full.test.ts', /^large-result\.mjs/),
+  runsFiles('interfaces/mcp/exposed.full.test.ts', /^mcp-tools\.mjs/),
   runsFiles('protocol/http-shell.live.test.ts', /^http\//),
   runsFiles('python/examples.live.test.ts', /^python\/(workflows|support_desk)\.py/),
-  runsFiles('python/package.live.test.ts', /^python\/(ask_)?reviewer\.py/),
-  runsFiles('python/messaging.live.test.ts', /^python\/team\.py/),
+  runsFiles('python/package.full.test.ts', /^python\/(ask_)?reviewer\.py/),
+  runsFiles('python/messaging.full.test.ts', /^python\/team\.py/),
   runsFiles('samples/recipes.slow.test.ts', /^recipes\//, (block) => baseOf(block).replace(/\.ts$/, '')),
   // examples/patterns.mjs loads it.
-  runsFiles('e2e/guide-examples.live.test.ts', /^review-loop\.yaml/, () => "'patterns',"),
-  runsFiles('e2e/guide-examples.live.test.ts', /^[\w-]+\.mjs/, (block) => `'${baseOf(block).replace('.mjs', '')}',`),
+  runsFiles('e2e/guide-examples.full.test.ts', /^review-loop\.yaml/, () => "'patterns',"),
+  runsFiles('e2e/guide-examples.full.test.ts', /^[\w-]+\.mjs/, (block) => `'${baseOf(block).replace('.mjs', '')}',`),
 ];
 
 export interface Exemption {
@@ -91,7 +91,7 @@ export const EXEMPTIONS: readonly Exemption[] = [
   },
   {
     reason: 'They install a checkout and start its demo, and CI itself runs `npm test`.',
-    instead: 'e2e/start.live.test.ts',
+    instead: 'e2e/start.full.test.ts',
     blocks: [['README', 'npm start']],
   },
   {
@@ -101,7 +101,7 @@ export const EXEMPTIONS: readonly Exemption[] = [
   },
   {
     reason: "They install from the repository's URL.",
-    instead: 'python/package.live.test.ts',
+    instead: 'python/package.full.test.ts',
     blocks: [
       ['integrations/python', 'pip install'],
       ['integrations/python-langgraph', 'pip install'],
@@ -110,17 +110,17 @@ export const EXEMPTIONS: readonly Exemption[] = [
   },
   {
     reason: 'They install the newest packages of other projects. The examples run with locked versions.',
-    instead: 'manual/applications.live.test.ts',
+    instead: 'manual/applications.full.test.ts',
     blocks: [['integrations/ai-sdk', 'npm install']],
   },
   {
     reason: 'They install the newest packages of other projects. The examples run with locked versions.',
-    instead: 'e2e/guide-examples.live.test.ts',
+    instead: 'e2e/guide-examples.full.test.ts',
     blocks: [['integrations/langgraph', 'npm install']],
   },
   {
     reason: "They change the host's own servers and services.",
-    instead: 'e2e/production.live.test.ts',
+    instead: 'e2e/production.full.test.ts',
     blocks: [
       ['start/production', 'apt-get install'],
       ['start/production', '[Service]'],
@@ -133,7 +133,7 @@ export const EXEMPTIONS: readonly Exemption[] = [
   },
   {
     reason: 'They need Claude Code, which is a paid product.',
-    instead: 'interfaces/mcp/exposed.live.test.ts',
+    instead: 'interfaces/mcp/exposed.full.test.ts',
     blocks: [['integrations/mcp', 'claude mcp add --transport']],
   },
   {

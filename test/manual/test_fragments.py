@@ -1,4 +1,4 @@
-"""Runs the manual's Python fragments with the names that their pages assume. python.live.test.ts starts this file."""
+"""Runs the manual's Python fragments with the names that their pages assume. python.full.test.ts starts this file."""
 
 # The fragments use the imports that this file does not.
 # ruff: noqa: F401

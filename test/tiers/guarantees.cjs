@@ -53,7 +53,11 @@ const GUARANTEES = {
     'modules/views/audit/dead-letters.test.ts',
     'modules/views/audit/rules.slow.test.ts',
   ],
-  G14: ['core/queue/deliver/all-clear.slow.test.ts', 'modules/views/backlog/hung.slow.test.ts', 'faults/broker-alarms.live.test.ts'],
+  G14: [
+    'core/queue/deliver/all-clear.slow.test.ts',
+    'modules/views/backlog/hung.slow.test.ts',
+    'faults/broker-alarms.live.test.ts',
+  ],
 
   Once: [PROMISE_SAMPLE, ...TASK_STORE],
   Consent: [PROMISE_SAMPLE, ...TASK_STORE],

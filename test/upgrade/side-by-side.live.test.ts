@@ -5,6 +5,7 @@
 import type { RunSpec } from '../../src/core/tasks/contract.js';
 import { audit } from '../../src/modules/views/audit/run.js';
 import { eventually } from '../support/eventually.js';
+import { sampleOf } from '../support/seeds.js';
 import { type Spawned, step, type World, world } from '../support/world.js';
 import { LATEST, sourcesOf } from './releases.js';
 
@@ -109,10 +110,12 @@ describe(`alongside release ${LATEST}`, () => {
     expect(await w.client.result(task)).toMatchObject({ agent: 'bob' });
   });
 
-  (earlier === undefined ? it.skip : it).each([
-    ['up', 'from the earlier version to this one', earlier, undefined],
-    ['down', 'from this version to the earlier one', undefined, earlier],
-  ] as const)('a fleet is replaced %s: %s', async (_, __, from, to) => {
+  (earlier === undefined ? it.skip : it).each(
+    sampleOf([
+      ['up', 'from the earlier version to this one', earlier, undefined],
+      ['down', 'from this version to the earlier one', undefined, earlier],
+    ] as const),
+  )('a fleet is replaced %s: %s', async (_, __, from, to) => {
     const runs = await replaced(w, from, to);
     const nth = (run: string): string => run.split('-').at(-1)!;
     const states = async () => Promise.all(runs.map(async (id) => (await w.client.runState(id))?.status));

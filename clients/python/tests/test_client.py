@@ -1,4 +1,4 @@
-"""The client against an agent in this process: on the servers of test/python/package.live.test.ts, or in memory."""
+"""The client against an agent in this process: on the servers of test/python/package.full.test.ts, or in memory."""
 
 import asyncio
 import os

@@ -1,4 +1,4 @@
-// The application of span-tree.live.test.ts: a manager, an API and an agent in one process. It starts the same scenario
+// The application of span-tree.full.test.ts: a manager, an API and an agent in one process. It starts the same scenario
 // through each entrance, in a trace of its own, and sends its parent what the handlers saw.
 import { setTimeout } from 'node:timers/promises';
 import { context, createTraceState, propagation, ROOT_CONTEXT, trace } from '@opentelemetry/api';

@@ -1,4 +1,4 @@
-"""The agent of test/python/a2a.live.test.ts."""
+"""The agent of test/python/a2a.full.test.ts."""
 
 from muster import Agent, Context, SyncContext
 

@@ -1,4 +1,4 @@
-"""Handlers that wait for tasks under their own limit. test/python/lending.live.test.ts drives them."""
+"""Handlers that wait for tasks under their own limit. test/python/lending.full.test.ts drives them."""
 
 import asyncio
 from contextlib import suppress

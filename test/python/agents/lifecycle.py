@@ -1,4 +1,4 @@
-"""The agent of test/python/agent.live.test.ts."""
+"""The agent of test/python/agent.full.test.ts."""
 
 import asyncio
 import logging

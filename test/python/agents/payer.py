@@ -1,4 +1,4 @@
-"""The agent of test/python/model-calls.live.test.ts. It reports model calls without making them."""
+"""The agent of test/python/model-calls.full.test.ts. It reports model calls without making them."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""The agent of test/python/outages.live.test.ts."""
+"""The agent of test/python/outages.full.test.ts."""
 
 from muster import Agent, AsyncClient, Context, MusterError
 

@@ -1,4 +1,4 @@
-"""A handler that a cancellation cannot stop. test/python/lending.live.test.ts drives it."""
+"""A handler that a cancellation cannot stop. test/python/lending.full.test.ts drives it."""
 
 import asyncio
 import time

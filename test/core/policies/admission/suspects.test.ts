@@ -1,4 +1,4 @@
-// Suspects run apart on every kind of agent that claims. test/sim/suspects.slow.test.ts has the crashes.
+// Suspects run apart on every kind of agent that claims. test/sim/suspects.full.test.ts has the crashes.
 import { storeReader } from '../../../../src/app/stores.js';
 import { agentOf } from '../../../../src/base/instances.js';
 import { rescueAll } from '../../../../src/core/queue/attempt/rescue.js';

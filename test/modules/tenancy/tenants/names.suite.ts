@@ -94,7 +94,7 @@ const USES: Record<NameKind, readonly Use[]> = {
 /** These names are the same for the whole installation, so they are refused. */
 const IDS: readonly NameKind[] = ['id', 'workflow', 'thread', 'vote'];
 
-/** These start work, which an outer client does only for a named tenant (context.slow.test.ts). */
+/** These start work, which an outer client does only for a named tenant (context.full.test.ts). */
 const STARTING: readonly NameKind[] = ['idempotency key', 'unique key', 'order key', 'conversation', 'id', 'workflow'];
 
 const calls = fc.array(fc.record({ tenant: fc.constantFrom('acme', 'bits'), isOuter: fc.boolean() }), {

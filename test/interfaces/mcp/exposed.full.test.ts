@@ -55,7 +55,7 @@ const OFFERS = [
   capability('for-a2a', { expose: ['a2a'] }).handle(() => 1),
 ];
 
-/** The bearer token is '<name>.<roles>'. test/access/roles.live.test.ts uses real keys. */
+/** The bearer token is '<name>.<roles>'. test/access/roles.full.test.ts uses real keys. */
 const authenticator = {
   async authenticate({ headers }: { headers: Record<string, unknown> }) {
     const [id, ...roles] = String(headers.authorization).slice('Bearer '.length).split('.');

@@ -1,5 +1,5 @@
 /**
- * What a task's trace carries and shows, in memory. span-tree.live.test.ts compares entrances, paths and hosts.
+ * What a task's trace carries and shows, in memory. span-tree.full.test.ts compares entrances, paths and hosts.
  *
  * @isolated It registers a global tracer.
  */

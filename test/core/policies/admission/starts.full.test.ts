@@ -1,4 +1,4 @@
-// Limits, judged by when handlers start. test/sim/admission.slow.test.ts combines these situations at random.
+// Limits, judged by when handlers start. test/sim/admission.full.test.ts combines these situations at random.
 
 import * as fc from 'fast-check';
 import {

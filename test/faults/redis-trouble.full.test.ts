@@ -146,7 +146,7 @@ it('that is demoted to a replica rejects writes, and work resumes when it is pro
 
 it('without a manager, agents keep running ready tasks, and a new manager handles the rest', async () => {
   const { offer } = countingWork(5);
-  // A task that is already assigned to an agent is not ready; see assigned-lost.live.test.ts.
+  // A task that is already assigned to an agent is not ready; see assigned-lost.full.test.ts.
   await w.join('hand', offer, { concurrency: 4 }, { MUSTER_ASSIGN: 'off' });
   const tasks = await submitSome(10);
   await Promise.all(tasks.map((task) => w.client.outcome(task)));

@@ -1046,7 +1046,7 @@ describe('every error', () => {
   const codesOf = ({ operation }: Documented['operations'][number]): string[] =>
     Object.values(operation.responses).flatMap(({ 'x-codes': codes = [] }) => codes);
   const naming = (code: string) => document.operations.filter((known) => codesOf(known).includes(code));
-  /** A webhook's trigger and signature are checked first. test/modules/automation/triggers/webhooks.slow.test.ts covers its body. */
+  /** A webhook's trigger and signature are checked first. test/modules/automation/triggers/webhooks.full.test.ts covers its body. */
   const parsing = (code: string) => naming(code).filter(({ id }) => id !== 'receiveWebhook');
   const meets = async (url: string, id: string, code: string, given: Given = {}) => {
     const answer = await document.call(url, id, { path: PATH, ...given });
@@ -1710,7 +1710,7 @@ it('a checkpoint after PostgreSQL has lost the previous one', async () => {
 });
 
 it('called every operation successfully, and saw every error code', () => {
-  // A WebSocket has no response to validate. test/interfaces/api/events.slow.test.ts covers it.
+  // A WebSocket has no response to validate. test/interfaces/api/events.full.test.ts covers it.
   const answering = document.operations.filter(({ operation }) => !('101' in operation.responses));
   const called = answering.filter(
     ({ id }) => ![...document.seen].some((seen) => new RegExp(`^${id} 2\\d\\d$`).test(seen)),

@@ -1,4 +1,4 @@
-// A sample of the scenarios of test/sim/admission.slow.test.ts, on real servers with agents that do not use the SDK.
+// A sample of the scenarios of test/sim/admission.full.test.ts, on real servers with agents that do not use the SDK.
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { judge, type Tolerance } from '../../../sim/admission/judge.js';
