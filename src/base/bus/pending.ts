@@ -27,7 +27,7 @@ export interface Pending {
   writtenAt: number;
   returned: boolean;
   nacks: number;
-  /** The last response was a nack, so the broker definitely does not have the message. */
+  /** The last response was a nack, so at least one queue does not have the message. */
   refused: boolean;
   /** After a nack: the earliest time to send it again. */
   dueAt: number;

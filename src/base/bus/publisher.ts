@@ -205,8 +205,8 @@ export class Publisher {
   /** False if the channel is closing and the message was not written. */
   #write(pending: Pending): boolean {
     const { message, options } = pending;
-    const isCopy = pending.written && !pending.refused;
-    const sent = isCopy ? markedAsCopy(options, this.#clock.now()) : options;
+    // Also after a nack, which one queue may have caused while the others have taken the message.
+    const sent = pending.written ? markedAsCopy(options, this.#clock.now()) : options;
     try {
       this.#channel!.publish(message.exchange, message.routingKey, message.body, sent);
     } catch (error) {

@@ -1,5 +1,7 @@
 // The promise for messages, on real servers: what Muster has accepted is handled, or Muster reports that it was not.
+
 import * as fc from 'fast-check';
+import { BROADCAST_KEY } from '../../../src/base/bus/topology.js';
 import type { Client } from '../../../src/index.js';
 import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
 import { DeployedWorld } from '../../support/deployed-world.js';
@@ -108,6 +110,21 @@ describe.each(sampleOf(Object.entries(RECEIVERS)))('a receiver in %s', (_, open)
     expect(await answer).toBe(events[0]!.n);
     await expectOnce('broadcast', broadcasts);
     for (const kind of ['parallel', 'ordered'] as const) await expectOnce(kind, events);
+  });
+
+  it('runs a broadcast once that RabbitMQ has refused for another queue', async () => {
+    const channel = await (await w.amqp()).createChannel();
+    const isFull = { 'x-max-length': 0, 'x-overflow': 'reject-publish' };
+    const { queue } = await channel.assertQueue('', { exclusive: true, arguments: isFull });
+    await channel.bindQueue(queue, `${w.prefix}.broadcast`, BROADCAST_KEY);
+    const [refused, later] = await draw(0);
+    const sent = broadcast([refused!]);
+    await expectOnce('broadcast', [refused!]);
+    await channel.deleteQueue(queue);
+    await sent;
+    await broadcast([later!]);
+    await expectOnce('broadcast', [later!]);
+    expect(did('broadcast', 'began', [refused!])).toEqual([refused!.n]);
   });
 
   it('loses nothing to a deployment', async () => {
