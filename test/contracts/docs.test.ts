@@ -249,7 +249,7 @@ describe('the pages on AMQP', () => {
   });
 
   it('show only what tests run', () => {
-    const tests = ['pika', 'shell'].map((name) => read(`test/protocol/${name}.test.ts`)).join('');
+    const tests = ['pika.full.test.ts', 'shell.full.test.ts'].map((name) => read(`test/protocol/${name}`)).join('');
     expect(examples.filter((file) => !tests.includes(`'${path.basename(file)}'`))).toEqual([]);
   });
 });

@@ -1,6 +1,7 @@
 // Locks held across attempts, on Redis. Redis and the embedded server must agree on seeded call sequences.
 
 import { findDeadlock } from '../../../../src/core/policies/locks/deadlocks/detector.js';
+import { GRACE_MS } from '../../../../src/core/queue/attempt/grace.js';
 import type { Verdict } from '../../../../src/core/queue/attempt/store.js';
 import { liveTasks } from '../../../support/live-tasks.js';
 import { testSeeds } from '../../../support/seeds.js';
@@ -144,6 +145,9 @@ it.each(SEEDS)('matches the embedded server, and never has conflicting holders (
       for (const { status, owned } of seen[1].tasks) if (status === 'dead') expect(owned).toEqual([]);
     }
     for (const id of TASKS) await live.store.cancel(id, CANCEL);
+    // A cancelled task that was running keeps its locks until its handler has ended, or its grace period.
+    live.pass(GRACE_MS);
+    await live.store.release(100);
     expect((await live.stored()).filter((key) => /:(lock|unlocked)/.test(key))).toEqual([]);
   } finally {
     await live.close();
