@@ -133,7 +133,9 @@ function scenariosOf({ scenarios }: ScenarioRecording, depth: Depth): string[] {
 function testRecording(release: string, suite: Suite, depth: Depth): void {
   const isRedisLost = depth === 'recovers';
   const whole = readFixture<ScenarioRecording>(release, `scenarios-${suite}`);
-  const fixture = isRedisLost ? { ...whole, redis: {} } : whole;
+  // Declaring the queues is most of the cost of a restore, and reading uses none.
+  const omitted = { ...(isRedisLost && { redis: {} }), ...(depth === 'reads' && { topology: [], messages: [] }) };
+  const fixture = { ...whole, ...omitted };
   const names = scenariosOf(fixture, depth);
   const isWhole = depth === 'reads' || depth === 'finishes';
   let blobs: string;
