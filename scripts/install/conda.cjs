@@ -29,12 +29,12 @@ function condaProgram(name, program) {
 }
 
 /** Returns the directory of an environment with these packages, or exits with an error that names `missing`. */
-function condaEnvironment(name, packages, missing) {
+function condaEnvironment(name, packages, missing, next = `add ${missing.join(', ')} to PATH`) {
   const prefix = prefixOf(name);
   // Written last, so that an interrupted installation is repeated.
   const complete = join(prefix, '.complete');
   if (existsSync(complete)) return prefix;
-  const problem = `Not found on PATH: ${missing.join(', ')}.`;
+  const problem = `Missing: ${missing.join(', ')}.`;
   if (onPath('micromamba') === undefined)
     fail(
       `${problem} Nothing was tested.\nNext: add them to PATH, or install micromamba, with which this command gets ${packages.join(', ')} from conda-forge.`,
@@ -42,7 +42,7 @@ function condaEnvironment(name, packages, missing) {
   say(`${problem} Installing ${packages.join(', ')} from conda-forge in ${prefix}`);
   const args = ['create', '--yes', '--quiet', '--prefix', prefix, '--override-channels', '--channel', 'conda-forge'];
   if (run('micromamba', [...args, ...packages]) !== 0)
-    fail(`micromamba could not install them. Nothing was tested.\nNext: add ${missing.join(', ')} to PATH.`);
+    fail(`micromamba could not install them. Nothing was tested.\nNext: ${next}.`);
   writeFileSync(complete, '');
   return prefix;
 }

@@ -13,7 +13,8 @@ function selectServers(env = process.env) {
   if (choice === 'system') return;
   if (!Object.hasOwn(STORES, choice))
     throw new Error(`MUSTER_TEST_SERVERS must be 'redis', 'valkey' or 'system', not '${choice}'.`);
-  const prefix = condaEnvironment(`rabbitmq-${choice}`, [RABBITMQ, STORES[choice]], ['RabbitMQ 4', choice]);
+  const next = "set MUSTER_TEST_SERVERS=system, to use the system's servers";
+  const prefix = condaEnvironment(`rabbitmq-${choice}`, [RABBITMQ, STORES[choice]], ['RabbitMQ 4', choice], next);
   env.MUSTER_RABBITMQ_HOME = join(prefix, 'lib/rabbitmq');
   env.PATH = [storePrograms(prefix, choice), join(prefix, 'lib/erlang/bin'), env.PATH].join(delimiter);
 }

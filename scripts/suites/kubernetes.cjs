@@ -17,5 +17,5 @@ if (build() !== 0) fail('The build failed. Nothing was tested.');
 const env = { ...process.env, PATH: [...installed, process.env.PATH].join(delimiter) };
 const jest = [join(root, 'node_modules/jest/bin/jest.js'), ...process.argv.slice(2), '--verbose', '--runInBand'];
 // The files are in no tier, since their names do not end in .test.ts.
-const files = ['--selectProjects=full', '--testMatch=**/test/deploy/*.check.ts'];
+const files = ['--selectProjects=slow', '--testMatch=**/test/deploy/*.check.ts'];
 process.exitCode = run(process.execPath, [...jest, ...files], { env });

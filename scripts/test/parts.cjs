@@ -2,7 +2,7 @@
 // tests, which `system` repeats.
 const { TIERS } = require('../../test/tiers/index.cjs');
 
-/** `folders` are below test/. A part without them has the files that the other parts of its projects leave. */
+/** `folders` are below test/. Of the parts of the last tier, the one without them has the remaining folders. */
 const PARTS = {
   fast: {
     description: 'What `npm test` runs',
@@ -60,7 +60,7 @@ function selectPart(part) {
     .flatMap(({ folders = [] }) => folders);
   if (taken.length === 0) return selectProjects(part.projects);
   const folders = part.folders ? `@(${part.folders.join('|')})` : `!(${taken.join('|')})`;
-  return [...selectProjects(part.projects), `--testMatch=<rootDir>/test/${folders}/**/*.test.ts`];
+  return [...selectProjects(part.projects), `--testMatch=<rootDir>/test/${folders}/**/*.full.test.ts`];
 }
 
 const selectProjects = (projects) => projects.map((project) => `--selectProjects=${project}`);

@@ -18,8 +18,12 @@ export class WorkerServers {
   async take(): Promise<Services> {
     if (this.#running !== undefined) {
       const { services, directory } = this.#running;
-      await Promise.all([emptyBroker(services.managementUrl!), emptyRedis(services.redisUrl!)]);
-      if (!LOST_SUPERVISOR.test(readFileSync(join(directory, 'log/rabbitmq.log'), 'utf8'))) return services;
+      try {
+        await Promise.all([emptyBroker(services.managementUrl!), emptyRedis(services.redisUrl!)]);
+        if (!LOST_SUPERVISOR.test(readFileSync(join(directory, 'log/rabbitmq.log'), 'utf8'))) return services;
+      } catch (error) {
+        process.stderr.write(`The servers of a worker are replaced, because they could not be emptied: ${error}\n`);
+      }
       await this.stop();
     }
     const directory = mkdtempSync(join(tmpdir(), 'muster-test-'));
@@ -55,7 +59,8 @@ async function emptyBroker(url: string): Promise<void> {
 }
 
 async function emptyRedis(url: string): Promise<void> {
-  const redis = new Redis(url);
+  // The commands get the error too.
+  const redis = new Redis(url, { retryStrategy: () => null }).on('error', () => undefined);
   try {
     const logins = ((await redis.acl('USERS')) as string[]).filter((name) => name !== 'default');
     if (logins.length > 0) await redis.acl('DELUSER', ...logins);

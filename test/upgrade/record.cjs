@@ -73,12 +73,13 @@ function readSchemas({ directory }) {
   return Object.fromEntries(readdirSync(schemas).map(read));
 }
 
-/** Asynchronous, because this process starts PostgreSQL when the recorder asks for it. */
 async function run({ commit, directory }, recorder, ...args) {
   // The interpreter of this tree, with the package of the release, which spawnPythonAgent() puts first on its path.
   const python = await findPython();
   // The default actor is user@host. Each suite sets its own level of defaults.
   const env = { ...process.env, MUSTER_ACTOR: 'recorder', MUSTER_DEFAULTS: undefined, MUSTER_TEST_PYTHON: python };
+  // Earlier releases ask for PostgreSQL in another way.
+  env.MUSTER_TEST_POSTGRES_URL = await require('../support/postgres.ts').postgresUrl();
   const running = promisify(execFile)(
     process.execPath,
     // Short stack traces keep the fixtures small.

@@ -206,7 +206,8 @@ export class Publisher {
   #write(pending: Pending): boolean {
     const { message, options } = pending;
     // Also after a nack, which one queue may have caused while the others have taken the message.
-    const sent = pending.written ? markedAsCopy(options, this.#clock.now()) : options;
+    const isCopy = pending.written || pending.nacks > 0;
+    const sent = isCopy ? markedAsCopy(options, this.#clock.now()) : options;
     try {
       this.#channel!.publish(message.exchange, message.routingKey, message.body, sent);
     } catch (error) {

@@ -31,8 +31,3 @@ export async function serverTime(redis: Redis): Promise<number> {
   const [seconds, micros] = await redis.time();
   return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);
 }
-
-export async function readInfo(redis: Redis, ...sections: string[]): Promise<Record<string, string>> {
-  const fields = (await redis.info(...sections)).matchAll(/^(\w+):(.*?)\r?$/gm);
-  return Object.fromEntries([...fields].map(([, name, value]) => [name, value]));
-}

@@ -1,5 +1,5 @@
 // The store of formats. Each process subscribes to a channel that names its format. Subscriptions end with their
-// process, need no memory, and outlive a loss of data.
+// process, and outlive a loss of data. While a full Redis refuses them, a process without a lease is not listed.
 import type { Redis } from 'ioredis';
 import { keepsStoreConnection } from '../../base/instances.js';
 import { Channels } from '../../base/redis/channels.js';

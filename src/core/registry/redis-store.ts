@@ -5,10 +5,10 @@ import { inBatches } from '../../base/in-batches.js';
 import { isAlive, keepsStoreConnection } from '../../base/instances.js';
 import type { NameRange } from '../../base/name-range.js';
 import { Channels } from '../../base/redis/channels.js';
-import { type Command, readInfo, serverTime, writeAll } from '../../base/redis/commands.js';
+import { type Command, serverTime, writeAll } from '../../base/redis/commands.js';
 import { pairs } from '../../base/redis/fields.js';
 import { batchedOn } from '../../base/redis/in-process.js';
-import { memoryOf, reaches, WATERMARK_PERCENT } from '../../base/redis/memory.js';
+import { WATERMARK_PERCENT } from '../../base/redis/memory.js';
 import { type Argument, jsonForLua, loadScript, type ScriptRunner, scriptRunner } from '../../base/redis/script.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { type Cancel, type Clock, type Random, systemClock, systemRandom } from '../../base/time/clock.js';
@@ -37,6 +37,7 @@ const scripts = {
   load: script('load'),
   reserve: script('reserve'),
   silent: script('silent'),
+  isFull: script('is-full'),
   find: script('find'),
   mark: script('mark'),
   lent: script('lent'),
@@ -172,8 +173,7 @@ export class RedisAgentStore implements AgentStore {
   }
 
   async #isFull(): Promise<boolean> {
-    const info = await withStoreErrors(() => readInfo(this.#redis, 'memory'), 'info');
-    return reaches(memoryOf(info), WATERMARK_PERCENT);
+    return (await this.#run('isFull', [WATERMARK_PERCENT])) === 1;
   }
 
   async silent(afterLossMs = 0): ReturnType<AgentStore['silent']> {

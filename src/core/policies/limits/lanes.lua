@@ -150,7 +150,8 @@ local function invite_or_join_lane(id, task, is_new)
       return true
     end
   end
-  redis.call('HSET', KEY.task(id), TASK.lane, task.lane)
+  -- Without an age of its own, a task would be shown with that of its lane's head.
+  redis.call('HSET', KEY.task(id), TASK.lane, task.lane, TASK.limited_at, task.limited_at or task.submitted_at)
   if place then
     wait_as_head(id, task, place, is_new)
   else

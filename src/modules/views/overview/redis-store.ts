@@ -4,7 +4,7 @@ import type { Redis } from 'ioredis';
 import { CLASSES } from '../../../base/bus/names.js';
 import { addCount } from '../../../base/counts.js';
 import { inBatches } from '../../../base/in-batches.js';
-import { readInfo, writeAll } from '../../../base/redis/commands.js';
+import { writeAll } from '../../../base/redis/commands.js';
 import { pairs } from '../../../base/redis/fields.js';
 import { isInProcess } from '../../../base/redis/in-process.js';
 import { type MemoryUse, memoryOf } from '../../../base/redis/memory.js';
@@ -172,4 +172,9 @@ export class RedisOverviewStore implements OverviewStore {
     const found = await withStoreErrors(() => this.#redis.zrevrange(letters, 0, limit - 1, 'WITHSCORES'), 'letters');
     return Array.from(pairs(found), ([id, diedAt]) => ({ id, diedAt: Number(diedAt) }));
   }
+}
+
+async function readInfo(redis: Redis, ...sections: string[]): Promise<Record<string, string>> {
+  const fields = (await redis.info(...sections)).matchAll(/^(\w+):(.*?)\r?$/gm);
+  return Object.fromEntries([...fields].map(([, name, value]) => [name, value]));
 }
