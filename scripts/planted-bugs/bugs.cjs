@@ -181,6 +181,14 @@ module.exports = {
     test: 'promises/messages/messages.live.test.ts',
     title: 'the events that always fail are dead letters',
   },
+  'G2-full': {
+    effect: 'An agent that a full Redis does not let subscribe is taken for dead',
+    file: 'src/core/registry/redis-store.ts',
+    correct: '(await this.#isFull())) this.#processes.reset();',
+    faulty: '(await this.#isFull())) {}',
+    test: 'core/tasks/full-redis.live.test.ts',
+    title: 'reclaims no task of an agent',
+  },
   'G8-draining': {
     effect: 'New work waits for a release whose agents are all draining',
     file: 'src/core/policies/routing/routes.lua',

@@ -1,5 +1,5 @@
-// `npm run test:planted [-- NAMES]`: plants each bug of bugs.cjs in a copy of the checkout. A bug is caught if its test
-// passes without it, and fails with it.
+// `npm run test:planted [-- NAMES]`: plants each bug of bugs.cjs and feature-bugs.cjs in a copy of the checkout. A bug is
+// caught if its test passes without it, and fails with it.
 const { spawn } = require('node:child_process');
 const { once } = require('node:events');
 const { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } = require('node:fs');
@@ -8,8 +8,8 @@ const { join } = require('node:path');
 const startServers = require('../../test/support/global-setup.cjs');
 const stopServers = require('../../test/support/global-teardown.cjs');
 const { fail, root } = require('../install/prepare.cjs');
-const BUGS = require('./bugs.cjs');
 
+const BUGS = { ...require('./bugs.cjs'), ...require('./feature-bugs.cjs') };
 const COPIED = ['src', 'samples', 'test', 'jest.config.cjs', 'package.json'];
 
 async function main(names) {

@@ -13,7 +13,7 @@ const GUARANTEES = {
     'faults/store-rewound.live.test.ts',
     ...TASK_STORE,
   ],
-  G2: TASK_STORE,
+  G2: ['core/tasks/full-redis.live.test.ts', ...TASK_STORE],
   G3: TASK_STORE,
   G4: ['faults/two-managers.live.test.ts', 'core/schedules/redis-store.live.test.ts'],
   G5: ['core/tasks/model.slow.test.ts', ...TASK_STORE],

@@ -2,10 +2,10 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-const BUGS: Record<
-  string,
-  { file: string; correct: string; test: string }
-> = require('../../scripts/planted-bugs/bugs.cjs');
+type Bugs = Record<string, { file: string; correct: string; test: string }>;
+
+const BUGS: Bugs = require('../../scripts/planted-bugs/bugs.cjs');
+const FEATURE_BUGS: Bugs = require('../../scripts/planted-bugs/feature-bugs.cjs');
 const { skippedGuards } = require('../../scripts/test/skips.cjs');
 const { GUARANTEES }: { GUARANTEES: Record<string, string[]> } = require('./guarantees.cjs');
 const { TIERS, matches, projectOf } = require('./index.cjs');
@@ -13,6 +13,7 @@ const { storeContracts } = require('./stores.cjs');
 
 const root = join(__dirname, '../..');
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
+const countIn = (path: string, text: string): number => read(path).split(text).length - 1;
 const sources = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' }).filter((file) =>
   file.endsWith('.ts'),
 );
@@ -57,10 +58,15 @@ it.each([...new Set([...NUMBERED, ...PROMISES, ...Object.keys(GUARANTEES), ...Ob
   '%s has a planted bug for its guards',
   (name) => {
     const { file, correct, test } = BUGS[name]!;
-    expect({ file, occurrences: read(file).split(correct).length - 1 }).toEqual({ file, occurrences: 1 });
+    expect({ file, occurrences: countIn(file, correct) }).toEqual({ file, occurrences: 1 });
     expect(GUARANTEES[name.split('-')[0]!]!.flatMap(filesOf)).toContain(test);
   },
 );
+
+it.each(Object.entries(FEATURE_BUGS))('%s can be planted, and its test is in CI', (_, { file, correct, test }) => {
+  expect({ file, occurrences: countIn(file, correct) }).toEqual({ file, occurrences: 1 });
+  expect(gapsOf(test)).toEqual([]);
+});
 
 it('tests are skipped only with a reason', () => {
   // scripts/test/skips.cjs has the reason for upgrade/.

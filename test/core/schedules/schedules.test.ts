@@ -1,6 +1,7 @@
 // Schedules with a manager: missed occurrences, overlap, broken schedules and jitter.
 
 import { capability } from '../../../src/core/worker/capability.js';
+import { readSchedule } from '../../../src/interfaces/cli/commands/schedule/schedule.js';
 import { VirtualWorld } from '../virtual-world.js';
 
 let w: VirtualWorld;
@@ -110,4 +111,17 @@ it('with jitter, creates the task on time and makes it ready within the jitter w
   const ready = Date.parse(due_at ?? ready_at!);
   expect(ready).toBeGreaterThanOrEqual(now);
   expect(ready).toBeLessThanOrEqual(now + 52_000);
+});
+
+it('moves the next occurrence when only the time zone is replaced', async () => {
+  const { schedules } = w.client;
+  const spec = { name: 'report', cron: '0 9 * * *', task: { capability: 'report' } };
+  expect((await schedules.add({ ...spec, time_zone: 'UTC' })).next_at).toContain('T09:00:00');
+  expect((await schedules.add({ ...spec, time_zone: 'Asia/Tokyo' }, { replace: true })).next_at).toContain('T00:00:00');
+});
+
+it("limits an attempt to the duration in --timeout of 'muster schedule add'", async () => {
+  await w.client.schedules.add(readSchedule('report', { every: '1h', capability: 'report', timeout: '90s' }));
+  const { id } = await w.client.schedules.run('report');
+  expect(await w.client.task(id)).toMatchObject({ constraints: { timeout: 90 } });
 });

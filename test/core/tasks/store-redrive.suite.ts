@@ -1,6 +1,6 @@
 // TaskStore contract tests for dead tasks: no dead letter is lost, each death is redriven at most once, and a redrive
 // revives the dependents that failed with the task.
-import { aTask, CANCEL, COMPLETE, DIE, ERROR, ready, retry, type Stage } from '../../support/task-stage.js';
+import { aRunOf, aTask, CANCEL, COMPLETE, DIE, ERROR, ready, retry, type Stage } from '../../support/task-stage.js';
 
 const RESERVED_MS = 2000;
 
@@ -373,6 +373,18 @@ function testReviving(stage: () => Stage): void {
       await stage().complete('r.a');
       expect(await store.find('r.held')).toMatchObject({ status: 'blocked', waiting_for: ['#approval'] });
       expect(ready((await store.approve('r.held')).ready)).toEqual(['r.held']);
+    });
+
+    it('keeps its own deadline while it waits again', async () => {
+      const { store, world } = stage();
+      const dependents = aRunOf('r', ['b after a'], { deadlineAt: world.now() + 5000 });
+      await stage().submitTasks('r', [aTask('r.a'), ...dependents]);
+      await stage().run('r.a', DIE);
+      await store.redrive({ id: 'r.a' });
+      world.pass(4999);
+      expect(await store.overdue(0, 10)).toEqual([]);
+      world.pass(1);
+      expect(await store.overdue(0, 10)).toMatchObject([{ id: 'r.b', cause: 'deadline' }]);
     });
 
     it('is also revived if it was added after the failure', async () => {

@@ -199,6 +199,18 @@ function testFailing(stage: () => Stage): void {
       expect(await stage().run('r.b')).toEqual(['r.c']);
     });
 
+    it.each([
+      ['skipped', 'r.a', 'cancelled dependency_skipped'],
+      ['cancelled', 'r.c', 'cancelled cancelled_by_request'],
+    ])('starts no dependent while a task above it still runs, if it was %s', async (_, cancelled, status) => {
+      await stage().submitRun(['a', 'b', 'c after a:skip b', 'd after c:continue']);
+      await stage().claim('r.b');
+      await stage().store.cancel(cancelled, CANCEL);
+      await stage().store.cancel('r.a', CANCEL);
+      expect(await stage().statuses('r.c', 'r.d')).toEqual([status, 'blocked']);
+      expect(await stage().finish('r.b')).toEqual(['r.d']);
+    });
+
     it('propagates its failure in batches', async () => {
       const keys = Array.from({ length: 1200 }, (_, i) => `t${i}`);
       await stage().submitRun(['a', ...keys.map((key) => `${key} after a`)]);

@@ -234,3 +234,16 @@ it('gives each step its own attempts, however often earlier steps failed', async
   expect(tries).toEqual([3, 3, 3, 3]);
   expect(await w.client.task(task.id)).toMatchObject({ status: 'dead', failed_attempts: 3, attempt: 11 });
 });
+
+it('returns the results of flow.all in the order of the list, whichever task ends first', async () => {
+  const ended: number[] = [];
+  const nap = capability('nap').handle(async (ms) => {
+    await w.sleep(ms as number);
+    ended.push(ms as number);
+    return ms;
+  });
+  const tasks = [300, 100, 200].map((ms) => ['nap', ms] as const);
+  await w.join('ops', [nap, workflow('naps', (_, flow) => flow.all('nap', tasks))], { concurrency: 4 });
+  expect(await w.client.result(await w.client.submit('naps'))).toEqual([300, 100, 200]);
+  expect(ended).toEqual([100, 200, 300]);
+});

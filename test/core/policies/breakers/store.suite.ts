@@ -205,6 +205,13 @@ export function testBreakerStore(make: () => Promise<BreakerStoreWorld>): void {
     expect((await world.store.close('billing', { by: 'cli-aaaaaa', reason: 'again' })).changed).toBeUndefined();
   });
 
+  it('grants no probe once an operator holds a tripped breaker open', async () => {
+    await trip();
+    await world.store.open('billing', { by: 'cli-aaaaaa', reason: 'they migrate', rules: RULES });
+    world.pass(2 * RULES.maxOpenMs);
+    expect((await world.store.probe('billing', 'ann#1', 5000)).outcome).toBe('refused');
+  });
+
   it('can be opened manually for a duration', async () => {
     await world.store.open('billing', { by: 'cli-aaaaaa', reason: 'they migrate', rules: RULES, forMs: 60_000 });
     world.pass(59_999);

@@ -322,6 +322,13 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
       expect((await release()).ready.map(({ id }) => id)).toEqual(['t3']);
     });
 
+    it('returns to the default burst when it is set again without one', async () => {
+      await world.limits.set('gpu', { rate: { tokens: 2, perMs: 1000, burst: 1 } });
+      await world.limits.set('gpu', { rate: { tokens: 2, perMs: 1000 } });
+      await submitAll(['t1', 't2', 't3']);
+      expect(await states('t1', 't2', 't3')).toEqual(['ready', 'ready', 'limited']);
+    });
+
     it('does not grant a new burst when changed', async () => {
       await submitAll(['t1', 't2']);
       await stage.startReady();

@@ -30,6 +30,27 @@ it.each([
   expect([await w.client.tenants.list(), await w.client.instance.ports.apiKeys.list()]).toEqual([[], []]);
 });
 
+it.each([
+  [{ concurrency: 2 }, { concurrency: 2, rate: '5/s', burst: 3 }],
+  [{ rate: '9/s' }, { concurrency: 4, rate: '9/s' }],
+])('a change of %j keeps the other limit of the tenant', async (change, limit) => {
+  await w.client.tenants.create({ name: tenant, concurrency: 4, rate: '5/s', burst: 3 });
+  expect((await w.client.tenants.set(tenant, change)).limit).toMatchObject(limit);
+});
+
+it.each([
+  ['tenant', { usd: 3, tokens: 900 }, { usd: 10, tokens: 500 }],
+  ['tree', { usd: 10, tokens: 500 }, { usd: 3, tokens: 900 }],
+])('a handler sees the lower remainder of each unit, if the %s has less money', async (_, ofTenant, ofTree) => {
+  await w.client.tenants.create({ name: tenant, budget: ofTenant });
+  await w.join(
+    'ann',
+    capability('pay').handle((_, context) => context.spend({ usd: 1, tokens: 100 })),
+  );
+  const task = await w.client.submit('pay', {}, { tenant, budget: ofTree });
+  expect(await w.client.result(task)).toEqual({ usd: 2, tokens: 400 });
+});
+
 it('the limit of a tenant holds back its tasks however they were submitted, and no others', async () => {
   const { client } = w;
   w.followRealTime();

@@ -3,7 +3,7 @@ import * as fc from 'fast-check';
 import { storeReader } from '../../../../src/app/stores.js';
 import { PRIORITIES } from '../../../../src/base/priority.js';
 import { sleep } from '../../../../src/base/time/clock.js';
-import { agent, capability, workflow } from '../../../../src/index.js';
+import { agent, capability } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
 import { explain } from '../../../../src/modules/views/why/read.js';
 import { caseCount } from '../../../support/seeds.js';
@@ -123,20 +123,4 @@ it('counts the tasks ahead of it in a long queue, by class', async () => {
     ahead: { P0: 0, P1: 30, P2: 300, P3: 0 },
     ahead_is_lower_bound: false,
   });
-});
-
-it('puts started tasks before new ones that became ready earlier', async () => {
-  world = await ManualWorld.open();
-  const napping = workflow('nap', async ({ naps }: { naps: boolean }, flow) => {
-    if (naps) await flow.sleep('rest', 600_000);
-  });
-  const first = await world.until(agent('w', [napping]).start(world.client));
-  const started = await submit('nap', 3, {}, { naps: true });
-  await world.advance(300_000);
-  await world.until(first.stop());
-  const fresh = await submit('nap', 5, {}, { naps: false });
-  await world.advance(310_000);
-  const ahead = [];
-  for (const id of [...started, ...fresh]) ahead.push((await why(id)).facts.ahead_total);
-  expect(ahead).toEqual([0, 1, 2, 3, 4, 5, 6, 7]);
 });

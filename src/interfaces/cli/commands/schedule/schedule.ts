@@ -53,7 +53,7 @@ export async function scheduleAdd(output: Output, words: Args, options: Options)
   });
 }
 
-function readSchedule(name: string, options: Options): ScheduleSpec {
+export function readSchedule(name: string, options: Options): ScheduleSpec {
   const [cron, every, zone, jitter] = ['cron', 'every', 'tz', 'jitter'].map((option) => text(options, option));
   const [priority, timeout, attempts, agent] = ['priority', 'timeout', 'maxAttempts', 'agent'].map((option) =>
     text(options, option),
