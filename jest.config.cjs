@@ -66,8 +66,7 @@ const withServers = (...setup) => ({
 const withoutServers = { setupFilesAfterEnv: [...SETUP, ...support('without-servers.cjs', 'omit-certificates.cjs')] };
 
 /** A sample of the tests of muster/ai, and with MUSTER_TEST_CASES=all every one that uses it. */
-const AI_TESTS =
-  process.env.MUSTER_TEST_CASES === 'all' ? ['{ai,chat}/**/*'] : ['ai/{parts,version}.*'];
+const AI_TESTS = process.env.MUSTER_TEST_CASES === 'all' ? ['{ai,chat}/**/*'] : ['ai/{parts,version}.*'];
 
 /** Runs the unit tests of muster/ai again with version 7 of the AI SDK, whose packages are ES modules. */
 const withAi7 = {
