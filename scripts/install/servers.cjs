@@ -23,7 +23,7 @@ function selectServers(env = process.env) {
 function storePrograms(prefix, store) {
   const folder = join(prefix, 'store');
   mkdirSync(folder, { recursive: true });
-  for (const name of ['server', 'cli']) {
+  for (const name of ['server', 'cli', 'check-rdb', 'check-aof']) {
     const link = join(folder, `redis-${name}`);
     if (!existsSync(link)) symlinkSync(`../bin/${store}-${name}`, link);
   }

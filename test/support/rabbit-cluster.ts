@@ -65,10 +65,9 @@ export class RabbitCluster {
         () => respondsWith(cluster.#epmdPort, '', () => true),
         (is) => is,
       );
-      const [first, ...others] = cluster.nodes;
-      await first!.server.start();
-      for (const node of others) await node.server.start();
-      const running = await cluster.#ctl(first!, 'cluster_status', '--formatter', 'json');
+      // A new node of RabbitMQ 4 waits for its peers.
+      await Promise.all(cluster.nodes.map(({ server }) => server.start()));
+      const running = await cluster.#ctl(cluster.nodes[0]!, 'cluster_status', '--formatter', 'json');
       const names = (JSON.parse(running) as { running_nodes: string[] }).running_nodes;
       if (names.length !== NODES) throw new Error(`Only ${names.join(', ')} are in the cluster.`);
       return cluster;
