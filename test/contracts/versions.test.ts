@@ -255,7 +255,7 @@ function fieldsOf(schema: Schema, at = ''): string[] {
   ];
   const fields = Object.entries(schema.properties ?? {});
   return [
-    ...branches.flatMap((branch) => fieldsOf(branch, at)),
+    ...branches.flatMap((branch) => (branch ? fieldsOf(branch, at) : [])),
     ...fields.flatMap(([field, of]) => [`${at}/${field}`, ...fieldsOf(of, `${at}/${field}`)]),
   ];
 }

@@ -109,7 +109,7 @@ it('runs each webhook once, although the API and the agent are killed', async ()
 it('starts each event once, although a manager dies after storing a task', async () => {
   const doomed = await w.spawnManager({ crash: { at: 'script submit', when: 'after', how: 'kill', nth: 2 } });
   await w.client.triggers.set({ name: 'built', when: { topic: 'built' }, task: { capability: 'work' } });
-  const { bus } = w.client.instance.ports;
+  const { triggers, bus } = w.client.instance.ports;
   const { queue } = (await eventually(
     () => triggers.find('built'),
     (found) => found?.isSubscribed === true,
