@@ -8,6 +8,7 @@ export interface Field<T> {
   readonly meaning: string;
   /** Converts the stored string to the value. */
   readonly read: (text: string) => T;
+  readonly isUsual?: true;
 }
 
 export const text = (stored: string, meaning: string): Field<string> => ({ stored, meaning, read: String });
@@ -21,6 +22,8 @@ export const flag = (stored: string, meaning: string): Field<boolean> => ({
 export const json = (stored: string, meaning: string): Field<unknown> => ({ stored, meaning, read: JSON.parse });
 /** ms since 1970, by Redis's clock. */
 export const time = number;
+/** Marks a field that most records have. A script learns the names of the others only if it meets one. */
+export const usual = <T>(field: Field<T>): Field<T> => ({ ...field, isUsual: true });
 
 type Fields = Readonly<Record<string, Field<unknown>>>;
 

@@ -6,7 +6,7 @@ import { withKeys } from './script-keys.js';
 const COMMENT = /^ *--(?! @).*$/gm;
 const FIELD = /\b([A-Z]+)\.(\w+)/g;
 const FIELDS = String.raw`[A-Z]+\.\w+(?:,\s*[A-Z]+\.\w+)*`;
-const NAMES = new RegExp(String.raw`\bNAMES\(\s*([A-Z]+|${FIELDS})\s*\)`, 'g');
+const NAMES = /\b(USUAL_)?NAMES\(([A-Z]+)\)/g;
 const HMGET = new RegExp(String.raw`(?:local (\w+) =|return)(\s+)HMGET\((\s*.+?,)(\s*${FIELDS}\s*)\)`, 'g');
 
 /**
@@ -23,7 +23,9 @@ export function withFields(script: string, path: string): string {
     const then = variable === undefined ? 'return' : `${variable} =`;
     return `local ${values} =${gap}redis.call('HMGET', ${key}${fields}) ${then} { ${record} }`;
   });
-  const named = withKeys(read, path).replace(NAMES, (_, listed: string) => namesTable(listed));
+  const named = withKeys(read, path).replace(NAMES, (_, usual: string | undefined, hash: string) =>
+    namesTable(hash, usual !== undefined),
+  );
   return named.replace(FIELD, (_, hash: string, name: string) => {
     const field = hashes.get(hash)?.[name];
     if (field === undefined) throw new Error(`${path}.lua: no keys.ts declares the field ${hash}.${name}.`);
@@ -31,9 +33,8 @@ export function withFields(script: string, path: string): string {
   });
 }
 
-/** `listed`: a hash, or some of its fields. The table maps their stored names to their names in scripts. */
-function namesTable(listed: string): string {
-  const all = Object.keys(hashes.get(listed) ?? {}).map((name) => `${listed}.${name}`);
-  const fields = listed.includes('.') ? listed.split(/,\s*/) : all;
-  return `{ ${fields.map((field) => `[${field}] = '${field.split('.')[1]}'`).join(', ')} }`;
+/** The table maps the stored names of a hash's fields to their names in scripts. */
+function namesTable(hash: string, onlyUsual: boolean): string {
+  const fields = Object.entries(hashes.get(hash) ?? {}).filter(([, { isUsual }]) => isUsual === true || !onlyUsual);
+  return `{ ${fields.map(([name]) => `[${hash}.${name}] = '${name}'`).join(', ')} }`;
 }

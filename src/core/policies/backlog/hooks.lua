@@ -4,22 +4,18 @@
 -- @lazy backlog
 -- @lazy caps
 
-function hooks.usual_fields(names) names[TASK.counted_in] = 'counted_in' end
-
 function hooks.refusal(task, options)
   local refusal = not is_unrestricted() and lazy.caps.refusal_of_task(task, options)
   if refusal then return refusal end
 end
 
-function hooks.accepted_ready(id, task, unsaved, is_routed)
-  unsaved[#unsaved + 1] = TASK.counted_in
-  unsaved[#unsaved + 1] = lazy.backlog.enter(id, task)
-end
-
-function hooks.changed(id, task) lazy.backlog.update(id, task) end
-
-function hooks.unlisted(id, list)
-  if chosen_release(list) then lazy.backlog.update(id) end
+function hooks.changed(id, task, unsaved)
+  if unsaved then
+    unsaved[#unsaved + 1] = TASK.counted_in
+    unsaved[#unsaved + 1] = lazy.backlog.enter(id, task)
+  else
+    lazy.backlog.update(id, task)
+  end
 end
 
 function hooks.started(id, task, holder, token, unsaved, note)

@@ -1,5 +1,5 @@
 // The Redis keys of the backlog index. They are named like `waiters`, so that existing Redis users may access them.
-import { text } from '../../../base/redis/fields.js';
+import { text, usual } from '../../../base/redis/fields.js';
 import { key } from '../../../base/redis/keys.js';
 
 export const backlogKeys = {
@@ -29,5 +29,5 @@ export const backlogKeys = {
 
 /** Its fields of a task. */
 export const backlogFields = {
-  counted_in: text('bk', 'its group in the backlog index, or empty'),
+  counted_in: usual(text('bk', 'its group in the backlog index, or empty')),
 };

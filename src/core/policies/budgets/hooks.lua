@@ -7,10 +7,13 @@ function hooks.descendants(root, count, max)
   if not count_descendants(root, count, max) then return false end
 end
 
--- The budget of a run is that of its first task, unless that has inherited it.
-function hooks.run_opened(run, first)
-  local task = HMGET(KEY.task(first), TASK.budgeted, TASK.parent)
-  if task.budgeted and not task.parent then redis.call('HSET', KEY.run(run), RUN.budgeted, 1) end
+function hooks.run_changed(id, state, first)
+  if state == 'deleted' then forget_budget(id) end
+  if state == 'open' then
+    -- The budget of a run is that of its first task, unless that has inherited it.
+    local task = HMGET(KEY.task(first), TASK.budgeted, TASK.parent)
+    if task.budgeted and not task.parent then redis.call('HSET', KEY.run(id), RUN.budgeted, 1) end
+  end
 end
 
 -- A task waits for a larger budget as the target '#budget:<root>:<round>'.
@@ -35,8 +38,6 @@ function hooks.suspended(id, targets, asks)
   if asks then redis.call('HDEL', KEY.task(id), TASK.awaits_budget) end
 end
 
-function hooks.resumed(id, task)
-  if task.awaits_budget then redis.call('HDEL', KEY.task(id), TASK.awaits_budget) end
+function hooks.leaving(id, task, state)
+  if state == 'suspended' and task.awaits_budget then redis.call('HDEL', KEY.task(id), TASK.awaits_budget) end
 end
-
-function hooks.tree_deleted(root) forget_budget(root) end

@@ -73,18 +73,13 @@ function hooks.due(budget, ready)
   end
 end
 
--- A task whose handler has not started gets its tokens back, unless it is suspended, and so resumes without any.
-function hooks.settling(id, task, settlement)
-  if
-    task.limit and (settlement.verdict == 'decline' or settlement.is_unstarted and settlement.verdict ~= 'suspend')
-  then
-    lazy.limits.give_back(id, task)
-  end
-end
-
 function hooks.attempt_ended(id, task, settlement, has_run)
   if task.limit then
-    lazy.limits.free_slots(id, task.limit)
+    if has_run then
+      lazy.limits.free_slots(id, task.limit)
+    else
+      lazy.limits.give_back(id, task)
+    end
     if settlement.verdict == 'suspend' then redis.call('HSET', KEY.task(id), TASK.resumes, 1) end
     if settlement.verdict == 'lose' then redis.call('HSET', KEY.task(id), TASK.rescued_at, NOW) end
   end
@@ -94,13 +89,13 @@ function hooks.needs_timer(id, task)
   if task.limit then return true end
 end
 
-function hooks.grace(id, task, ms)
-  if task.limit and ms then lazy.limits.begin_grace(id, task.limit, ms) end
-  if task.limit and not ms then lazy.limits.end_grace(id, task.limit) end
+function hooks.grace(id, task, phase, ms)
+  if phase == 'begun' and task.limit then lazy.limits.begin_grace(id, task.limit, ms) end
+  if phase == 'returned' and task.limit then lazy.limits.end_grace(id, task.limit) end
 end
 
-function hooks.is_in_grace(id, task)
-  if task.limit and lazy.limits.is_in_grace(id, task.limit) then return true end
+function hooks.is_holding(id, task, until_over)
+  if not until_over and task.limit and lazy.limits.is_in_grace(id, task.limit) then return true end
 end
 
 function hooks.ended(id, task, is_stopping)
@@ -111,10 +106,9 @@ function hooks.admit(budget, ready)
   if is_loaded('limits') then budget = lazy.limits.admit_freed(budget, ready) end
 end
 
-function hooks.admit_later()
-  if is_loaded('limits') then lazy.limits.admit_later() end
-end
-
 function hooks.flush()
-  if is_loaded('limits') then lazy.limits.write_hashes() end
+  if is_loaded('limits') then
+    lazy.limits.admit_later()
+    lazy.limits.write_hashes()
+  end
 end

@@ -17,6 +17,9 @@ end
 
 function hooks.obstacle(id, task, instance)
   if task.locks and not lazy.task_locks.has_all(id, task.locks) then return 'locks' end
+  if task.locks and keeps_token[task] and not lazy.task_locks.holds_under(id, task.locks, task.token) then
+    return 'replay'
+  end
 end
 
 function hooks.obstructed(id, task, holder, obstacle)
@@ -30,10 +33,6 @@ end
 
 function hooks.started(id, task, holder, token, unsaved, note)
   if task.locks then token = lazy.task_locks.hold(id, task.locks, holder, token, keeps_token[task]) end
-end
-
-function hooks.needs_replay(id, task)
-  if task.locks and not lazy.task_locks.holds_under(id, task.locks, task.token) then return true end
 end
 
 function hooks.timers(timed, polled) table.insert(polled, KEY.unlocked) end
@@ -53,19 +52,18 @@ function hooks.needs_timer(id, task)
 end
 
 -- A handler waits for a lock as the target '#lock:<ticket>'.
-function hooks.is_answered(kind)
-  if kind == 'lock' then return true end
-end
-
 function hooks.is_over(kind, name)
-  if kind == 'lock' then return not lazy.task_locks.is_waiting(name) end
+  if kind == 'lock' then return not lazy.task_locks.is_waiting(name), true end
 end
 
-function hooks.is_holding(id, task)
-  if (task.locks or task.owns_tickets) and lazy.task_locks.place_of(id, task.locks) ~= 'none' then return true end
+function hooks.is_holding(id, task, until_over)
+  local may_hold = until_over and (task.locks or task.owns_tickets)
+  if may_hold and lazy.task_locks.place_of(id, task.locks) ~= 'none' then return true end
 end
 
-function hooks.grace_ended(id) lazy.task_locks.leave_remaining(id) end
+function hooks.grace(id, task, phase, ms)
+  if phase == 'over' then lazy.task_locks.leave_remaining(id) end
+end
 
 function hooks.ended(id, task, is_stopping)
   if (task.locks or task.owns_tickets) and not is_stopping then lazy.task_locks.leave_all(id, task) end

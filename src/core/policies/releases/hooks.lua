@@ -7,27 +7,9 @@ function hooks.accepted(id, task)
   if task.release or has_releases() then lazy.pins.inherit(id, task) end
 end
 
-function hooks.accepted_in_run(id, fields, size)
-  local may_be_pinned = has_releases()
-  for n = 1, size, 2 do
-    may_be_pinned = may_be_pinned or fields[n] == TASK.release
-  end
-  if may_be_pinned then lazy.pins.inherit(id, to_task({ unpack(fields, 1, size) })) end
-end
-
-function hooks.reopened(id)
-  redis.call('HDEL', KEY.task(id), TASK.rejected_by)
-  local pin = HMGET(KEY.task(id), TASK.release, TASK.capability)
-  -- An unused release may have been removed since.
-  if pin.release and lazy.routes.has_offered(pin.release, pin.capability) then
-    lazy.pins.reopened(id, pin.release)
-  elseif pin.release then
-    lazy.pins.set(id, pin, nil)
-  end
-end
-
-function hooks.unblocked(id, task)
-  if task.waits_for_release then lazy.pins.to_run(id, task) end
+function hooks.leaving(id, task, state)
+  if state == 'blocked' and task.waits_for_release then lazy.pins.to_run(id, task) end
+  if state == 'ended' then lazy.pins.reopened(id) end
 end
 
 function hooks.started(id, task, holder, token, unsaved, note)
@@ -43,6 +25,6 @@ function hooks.ended(id, task, is_stopping)
   if task.release then lazy.pins.ended(id, task.release) end
 end
 
-function hooks.run_ended(id)
-  if has_releases() then lazy.pins.run_ended(id) end
+function hooks.run_changed(id, state, first)
+  if state == 'ended' and has_releases() then lazy.pins.run_ended(id) end
 end

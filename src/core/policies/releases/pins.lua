@@ -48,6 +48,15 @@ local function keep_version(id, task)
   redis.call('HSET', KEY.task(id), TASK.version, task.version)
 end
 
+local function reopened(id)
+  redis.call('HDEL', KEY.task(id), TASK.rejected_by)
+  local pin = HMGET(KEY.task(id), TASK.release, TASK.capability)
+  if not pin.release then return end
+  -- An unused release may have been removed since.
+  if not lazy.routes.has_offered(pin.release, pin.capability) then return set(id, pin, nil) end
+  redis.call('SADD', KEY.pinned(pin.release), id)
+end
+
 return {
   needs_of = needs_of,
   release_for = release_for,
@@ -59,5 +68,5 @@ return {
   inherit = inherit,
   keep_version = keep_version,
   ended = function(id, release) redis.call('SREM', KEY.pinned(release), id) end,
-  reopened = function(id, release) redis.call('SADD', KEY.pinned(release), id) end,
+  reopened = reopened,
 }

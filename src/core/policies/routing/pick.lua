@@ -159,6 +159,6 @@ local answers = {}
 for i = 4, #ARGV, 6 do
   answers[#answers + 1] = pick(decode_request(unpack(ARGV, i, i + 5)))
 end
-policies.admit_later()
+policies.flush()
 flush_notices()
 return answers

@@ -6,6 +6,14 @@
 local SUSPECT_LOSSES, SUSPECTS = 2, 'suspects'
 local function is_suspect(task) return task.lost_alone and (tonumber(task.lost_attempts) or 0) >= SUSPECT_LOSSES end
 
+-- The gate decides when a suspect goes next that has come back from an agent.
+function hooks.wait(id, task, unsaved)
+  if task.state == 'running' and is_suspect(task) then
+    lazy.gates.withhold(id, task, SUSPECTS)
+    return 'ready'
+  end
+end
+
 function hooks.publishing(id, task, agent)
   if task.lost_alone then
     local may_publish
@@ -15,6 +23,7 @@ function hooks.publishing(id, task, agent)
 end
 
 function hooks.obstacle(id, task, instance)
+  if task.lost_alone and keeps_token[task] and is_suspect(task) then return 'replay' end
   if task.lost_alone and instance and not lazy.suspects.may_start(id, task, instance) then return 'suspect' end
 end
 
@@ -26,19 +35,15 @@ function hooks.started(id, task, holder, token, unsaved, note)
   if task.lost_alone and is_suspect(task) then lazy.suspects.started(id, task, holder) end
 end
 
-function hooks.needs_replay(id, task)
-  if is_suspect(task) then return true end
+function hooks.attempt_ended(id, task, settlement, has_run)
+  if task.seat and settlement.verdict ~= 'decline' and settlement.verdict ~= 'lose' then lazy.gates.check_now(SUSPECTS) end
 end
 
-function hooks.settling(id, task, settlement)
-  if task.seat and settlement.verdict ~= 'decline' then lazy.gates.check_now(SUSPECTS) end
+function hooks.ended(id, task, is_stopping)
+  if task.seat then lazy.gates.check_now(SUSPECTS) end
 end
 
 function hooks.lost(id, task, ids, lost, is_last)
   local advice = lazy.suspects.record_lost(id, task, ids, lost, is_last)
   if advice then return advice end
-end
-
-function hooks.requeued(id, task)
-  if task.lost_alone and lazy.suspects.put_back(id, task) then return true end
 end

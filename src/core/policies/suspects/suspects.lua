@@ -233,14 +233,6 @@ local function record_lost(id, task, ids, lost, is_last)
     .. 'the crashes. Check the log and the memory limit of that agent, and fix the handler or the input before a replay.'
 end
 
--- Withholds a suspect that was lost or declined, so that the gate decides when it goes next. -> whether it did
-local function put_back(id, task)
-  if not is_suspect(task) then return false end
-  task.ready_at = NOW
-  lazy.gates.withhold(id, task, SUSPECTS)
-  return true
-end
-
 -- Frees the seats of suspects that have left, and of those that wait for an agent that is gone, or while another is free.
 local function review()
   local processes = redis.call('HRANDFIELD', KEY.seats, MAX_REVIEWED)
@@ -266,7 +258,6 @@ return {
   may_start = may_start,
   started = started,
   record_lost = record_lost,
-  put_back = put_back,
   review = review,
   has_seats = function() return redis.call('EXISTS', KEY.seats) == 1 end,
 }

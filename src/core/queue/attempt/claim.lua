@@ -198,8 +198,6 @@ write_after(function()
 end, function()
   write_index('SADD', batch.held)
   write_index('ZREM', batch.not_ready)
-  -- If a claim has failed, the room that earlier ones made is still unused.
-  policies.admit_later()
 end)
 flush_notices()
 return answers

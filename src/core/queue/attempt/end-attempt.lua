@@ -2,8 +2,8 @@
 
 -- @include core/queue/task/common
 
--- An attempt has ended, but not its task. `settlement`: see settle.lua; the verdict of a lost attempt is 'lose'.
--- `has_run`: its handler has started.
+-- An attempt has ended, and either its task continues or its handler has not started (`has_run`).
+-- `settlement`: see settle.lua; the verdict of a lost attempt is 'lose'.
 -- @hook attempt_ended(id, task, settlement, has_run)
 
 local function end_attempt(settlement, task, has_run)
@@ -11,6 +11,3 @@ local function end_attempt(settlement, task, has_run)
   drop_timeout(settlement.id, task.timeout, task.deadline_at)
   policies.attempt_ended(settlement.id, task, settlement, has_run)
 end
-
--- A task that its agent has declined or lost is about to become ready. -> true if a policy has withheld it instead
--- @hook requeued(id, task)

@@ -12,22 +12,18 @@ local GRACE_MS = 30000
 local function entry_of(id, order_key) return encode_task_entry(id, order_key or '') end
 local function is_stopping(id, order_key) return redis.call('ZSCORE', KEY.stopping, entry_of(id, order_key)) ~= false end
 
--- The grace period of a task begins, and lasts for `ms`. If that is nil, the handler has returned.
--- @hook grace(id, task, ms)
+-- The grace period of a task has reached a phase: 'begun', in which case it lasts for `ms`; 'returned': the handler has;
+-- or 'over', in which case `task` is nil, since the record may be gone.
+-- @hook grace(id, task, phase, ms)
 
--- Whether a policy that times the period itself still keeps something for the task.
--- @hook is_in_grace(id, task)
-
--- Whether the task holds something that a policy keeps until `grace_ended`.
--- @hook is_holding(id, task)
-
--- That period is over. The record of the task may be gone.
--- @hook grace_ended(id)
+-- Whether a policy keeps something for the task. `until_over`: only until the phase 'over', and otherwise only for a time
+-- that the policy measures itself.
+-- @hook is_holding(id, task, until_over)
 
 -- Call before end_task ends a running task. -> whether it keeps anything until `finish`
 local function begin(id, task)
-  policies.grace(id, task, GRACE_MS)
-  if not task.order_key and not policies.is_holding(id, task) then return false end
+  policies.grace(id, task, 'begun', GRACE_MS)
+  if not task.order_key and not policies.is_holding(id, task, true) then return false end
   redis.call('ZADD', KEY.stopping, now + GRACE_MS, entry_of(id, task.order_key))
   if task.order_key then lazy.order.keep_turn(id, task.order_key) end
   return true
@@ -36,7 +32,7 @@ end
 -- Whether the task keeps anything for a handler that may still be running.
 local function lasts(id, task)
   if (tonumber(redis.call('ZSCORE', KEY.stopping, entry_of(id, task.order_key))) or 0) > now then return true end
-  return policies.is_in_grace(id, task)
+  return policies.is_holding(id, task, false)
 end
 
 -- -> the set of the tasks in their grace period, and of their runs
@@ -51,13 +47,13 @@ end
 
 -- The handler has returned. A manager passes on what it had.
 local function cut_short(id, task)
-  policies.grace(id, task, nil)
+  policies.grace(id, task, 'returned')
   redis.call('ZADD', KEY.stopping, 'XX', NOW, entry_of(id, task.order_key))
 end
 
 -- The handler is still running, and the next holder of what it has must not start beside it.
 local function prolong(id, task, ends)
-  if not policies.is_holding(id, task) then return end
+  if not policies.is_holding(id, task, true) then return end
   redis.call('ZADD', KEY.stopping, 'XX', 'GT', digits(ends), entry_of(id, task.order_key))
 end
 
@@ -67,7 +63,7 @@ local function finish(id, order_key)
   -- The id belongs to a new task.
   if task.state and not task.finished_at then return end
   if order_key then lazy.order.leave(id, order_key) end
-  policies.grace_ended(id)
+  policies.grace(id, nil, 'over')
 end
 
 local function finish_due(max)

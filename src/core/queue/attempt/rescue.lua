@@ -76,11 +76,8 @@ for _, id in ipairs(ids) do
       ended[#ended + 1] = { id, task.capability, 'dead', 'agents_lost' }
     else
       end_attempt({ id = id, verdict = 'lose' }, task, true)
-      if policies.requeued(id, task) then
-        withheld[#withheld + 1] = { id, task.capability }
-      else
-        make_ready(id, ready)
-      end
+      make_ready(id, ready)
+      if redis.call('HEXISTS', key, TASK.withheld_by) == 1 then withheld[#withheld + 1] = { id, task.capability } end
     end
   end
 end

@@ -18,18 +18,14 @@ local task, ready = read_task(id), {}
 if not task.cached or task.token ~= token or task.holder ~= holder then return { 'gone', ready } end
 if task.state ~= 'suspended' then return { task.state == 'running' and 'held' or 'gone', ready } end
 
--- Whether a cached task must run again from its start, although its code could continue.
--- @hook needs_replay(id, task)
-
 local function start()
   local is_changed = class ~= '' and task.submitted_priority and task.priority ~= class
-  local may_continue = not is_changed and not policies.needs_replay(id, task)
   lazy.suspended.stop_waiting(id, task)
   make_ready(id, ready, task)
   keeps_token[task] = true
   local is_only_ready_task = #ready == 1 and ready[1].id == id
   local grant
-  if may_continue and is_only_ready_task then grant = try_start(id, task, holder) end
+  if not is_changed and is_only_ready_task then grant = try_start(id, task, holder) end
   if grant then
     ready = {}
   else
@@ -46,6 +42,6 @@ else
   if task.recalled then lazy.suspended.resume(id, ready) end
 end
 policies.admit(BUDGET, ready)
-policies.admit_later()
+policies.flush()
 flush_notices()
 return { grant or 'gone', ready }

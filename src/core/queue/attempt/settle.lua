@@ -100,9 +100,6 @@ local budget = BUDGET
 -- The tasks that are now ready, and by id those that were declined.
 local released, declined = {}, {}
 
--- A verdict on a running task is valid, and about to be carried out.
--- @hook settling(id, task, settlement)
-
 -- -> the outcome
 local function settle(settlement, changes)
   local id, verdict = settlement.id, settlement.verdict
@@ -113,7 +110,6 @@ local function settle(settlement, changes)
   if task.state ~= 'running' or task.token ~= settlement.token or is_earlier then return 'stale' end
   if verdict == 'decline' then declined[id] = true end
   if settlement.is_unstarted and task.start_by then redis.call('HINCRBY', KEY.task(id), TASK.unstarted, 1) end
-  policies.settling(id, task, settlement)
   local carry_out = verdict == 'complete' and complete or lazy.verdicts[verdict]
   carry_out(settlement, task, changes)
   local ready = changes.ready
@@ -147,5 +143,5 @@ end)
 for _, described in ipairs(released) do
   if may_assign and not declined[described.id] then lazy.assign_task(described) end
 end
-policies.admit_later()
+policies.flush()
 return answers

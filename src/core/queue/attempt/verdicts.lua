@@ -57,6 +57,7 @@ end
 local verdicts = {}
 
 function verdicts.die(settlement, task, changes)
+  if settlement.is_unstarted then end_attempt(settlement, task, false) end
   allow_rerun(settlement)
   count_failure(settlement, task)
   if settlement.reason == 'deadline' then cancel_descendants(settlement.id, task, BY_DEADLINE) end
@@ -108,7 +109,7 @@ function verdicts.decline(settlement, task, changes)
   end_attempt(settlement, task, false)
   allow_rerun(settlement)
   redis.call('HINCRBY', KEY.task(id), TASK.attempt, -1)
-  if not policies.requeued(id, task) then make_ready(id, changes.ready) end
+  make_ready(id, changes.ready)
 end
 
 return verdicts

@@ -72,9 +72,6 @@ end
 if task.order_key and not lazy.order.has_room(task.order_key, 1) then return { 'order_full' } end
 if lazy.grace.lasts(id, task) then return { 'stopping' } end
 
--- A task that had ended is unfinished again.
--- @hook reopened(id)
-
 -- Reverts the changes that ending a task made to its record and its run, and exempts it from earlier cancellations.
 local function reopen(ended, in_run, deadline, root)
   root = root or run
@@ -83,7 +80,7 @@ local function reopen(ended, in_run, deadline, root)
   local ended_key = KEY.task(ended)
   redis.call('UNLINK', KEY.outcome(ended))
   redis.call('HDEL', ended_key, TASK.reason, TASK.finished_at, TASK.error)
-  policies.reopened(ended)
+  policies.leaving(ended, nil, 'ended')
   redis.call('ZREM', KEY.releasing, ended)
   if deadline then
     -- An expired deadline is removed, because it would end the task again immediately.

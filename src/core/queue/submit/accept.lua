@@ -127,9 +127,6 @@ local function index_task(submission)
   if submission.options.unique then lazy.hold_unique_key(submission) end
 end
 
--- A standalone task has its id, and is about to be stored.
--- @hook accepted(id, task)
-
 -- Makes a new task wait for the first thing that keeps it from being ready.
 -- -> its state, and whether it waits only for its approval | nil: nothing does
 local function first_wait(submission, lineage)
@@ -160,6 +157,7 @@ local function store_ready(submission)
   local id, task, fields, recheck_ms = submission.id, submission.task, submission.fields, submission.options.recheck_ms
   task.state = 'ready'
   local is_routed = policies.accepted_ready(id, task, fields)
+  policies.changed(id, task, fields)
   if task.assigned_to then lazy.enlist(id, task, now, false, is_routed) end
   -- The fraction marks a confirmed message (rules/outbox.ts).
   local check_at = recheck_ms and digits(now + recheck_ms) .. '.5' or digits(now + DISPATCH_MS)

@@ -149,9 +149,6 @@ for _, subject in ipairs(subjects == '' and {} or cjson.decode(subjects)) do
   if refusal then return refusal end
 end
 
--- A run has got its record. `first`: the id of its first task, which is stored.
--- @hook run_opened(run, first)
-
 if mode == 'new' then
   redis.call(
     'HSET',
@@ -203,7 +200,7 @@ elseif mode == 'append' then
       RUN.labels,
       not task.parent and task.labels or '{}'
     )
-    policies.run_opened(run, run)
+    policies.run_changed(run, 'open', run)
     redis.call('HSET', KEY.task(run), TASK.in_run, 1)
     redis.call('RPUSH', members, '')
   end
@@ -290,8 +287,6 @@ local keys = {}
 -- The shared fields, followed by those of the current task.
 local record = { TASK.state, 'blocked', TASK.submitted_at, NOW, TASK.in_run, '1', unpack(ARGV, 19, FIRST_RECORD - 1) }
 local SHARED_SIZE = #record
--- A task of a run has been stored, with the first `size` of these fields and values.
--- @hook accepted_in_run(id, fields, size)
 
 local i = FIRST_RECORD
 while ARGV[i] do
@@ -308,7 +303,7 @@ while ARGV[i] do
     if mode ~= 'append' and redis.call('EXISTS', KEY.task(join(run, key))) == 1 then discard(id) end
     redis.call('HSET', KEY.task(join(run, key)), unpack(record, 1, size))
     redis.call('SET', KEY.body(join(run, key)), body)
-    policies.accepted_in_run(id, record, size)
+    policies.accepted(id, to_task({ unpack(record, 1, size) }))
     keys[#keys + 1] = key
     if deadline ~= '' then redis.call('ZADD', KEY.deadlines, deadline, id) end
     local waits = add_dependencies(key, dependencies, following - 1)
@@ -337,7 +332,7 @@ if may_continue then
   link_letters(run)
 end
 if #keys > 0 then redis.call('RPUSH', members, unpack(keys)) end
-if mode == 'new' and keys[1] then policies.run_opened(run, join(run, keys[1])) end
+if mode == 'new' and keys[1] then policies.run_changed(run, 'open', join(run, keys[1])) end
 for dependency, list in pairs(new_dependents) do
   redis.call('RPUSH', KEY.dependents(join(run, dependency)), unpack(list))
 end
@@ -372,5 +367,5 @@ elseif is_loaded('order') then
   -- A discarded task held an order key. A manager dispatches its successor.
   lazy.order.advance({})
 end
-policies.admit_later()
+policies.flush()
 return { 'accepted', ready, ended, more }

@@ -36,7 +36,6 @@ write_after(function()
       answers[#answers + 1] = { 'too_many' }
     else
       local answer = accept(submission, watermark, lineage)
-      policies.admit_later()
       answers[#answers + 1] = answer
       if max and type(answer) == 'table' then policies.descendants(root, -1, max) end
     end

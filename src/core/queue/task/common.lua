@@ -43,40 +43,9 @@ local function name_of_unusual(stored)
   return all_names[stored] or stored
 end
 
--- A policy adds its fields that most tasks have.
--- @hook usual_fields(names) return names
-
 -- `stored`: field, value, field, value, ...
 local function to_task(stored)
-  usual_names = usual_names
-    or policies.usual_fields(
-      NAMES(
-        TASK.state,
-        TASK.capability,
-        TASK.priority,
-        TASK.max_attempts,
-        TASK.owner,
-        TASK.traceparent,
-        TASK.submitted_at,
-        TASK.ready_at,
-        TASK.started_at,
-        TASK.attempt,
-        TASK.token,
-        TASK.holder,
-        TASK.defaults,
-        TASK.digest,
-        TASK.arrival,
-        TASK.fingerprint,
-        TASK.published_in,
-        TASK.queued_for,
-        TASK.sent_at,
-        TASK.parent,
-        TASK.step,
-        TASK.root,
-        TASK.hops,
-        TASK.in_run
-      )
-    )
+  usual_names = usual_names or USUAL_NAMES(TASK)
   -- Presized, because a table is copied each time it grows.
   local task = {
     state = nil,
@@ -177,10 +146,8 @@ end
 -- Makes up to `budget` tasks ready that were waiting for something that this call has freed. -> the remaining budget
 -- @hook admit(budget, ready) return budget
 
--- Leaves that to a manager, at the end of a script.
--- @hook admit_later()
-
--- Writes what the policies have buffered within write_after.
+-- Writes what the policies have buffered, and leaves to a manager what `admit` has not done. Call it at the end of a
+-- script.
 -- @hook flush()
 
 local is_buffering = false
@@ -201,8 +168,19 @@ end
 -- @hook route(id, task)
 
 -- The stored state of a task that is not running has changed, or a field that decides what it waits for.
--- `task`: its record, if the caller has kept that current.
--- @hook changed(id, task)
+-- `task`: its record, if the caller has kept that current. `unsaved`: for a task that is being submitted, the fields and
+-- values that the caller stores afterwards, to which a policy may append.
+-- @hook changed(id, task, unsaved)
+
+-- A new task has its id and its fields.
+-- @hook accepted(id, task)
+
+-- A task is about to leave a state: 'blocked', 'suspended', or 'ended', in which case `task` is nil.
+-- @hook leaving(id, task, state)
+
+-- The state of a run is now 'open', 'ended', or 'deleted': with PostgreSQL, the last run of the tree `id` is gone.
+-- `first`: for 'open', the id of its first task, which is stored.
+-- @hook run_changed(id, state, first)
 
 -- @include ready-task
 
@@ -253,13 +231,10 @@ end
 local function pick_list_of(task) return task.assigned_to and '@' .. task.assigned_to or task.capability end
 local function pick_band(class, is_started) return (2 * class + (is_started and 0 or 1)) * 1e13 end
 
--- A task has left this list.
--- @hook unlisted(id, list)
-
 local function unlist(id, task)
   redis.call('ZREM', KEY.pickList(task.listed_in), id)
   redis.call('HDEL', KEY.task(id), TASK.listed_in)
-  policies.unlisted(id, task.listed_in)
+  if string.find(task.listed_in, ';~', 1, true) then policies.changed(id) end
   task.listed_in = nil
 end
 
@@ -319,15 +294,12 @@ local function make_ready(id, ready, task)
   place_ready(id, task, ready)
 end
 
--- The dependencies, the approval and the turn of a task have all come.
--- @hook unblocked(id, task)
-
 -- Called when a blocked task's last wait ends. The task becomes ready, or scheduled if it must not start yet.
 -- `task`: as for make_ready.
 local function unblock(id, ready, task)
   task = task or read_task(id)
   if task.continues and lazy.upstream(id, task) then return end
-  policies.unblocked(id, task)
+  policies.leaving(id, task, 'blocked')
   local not_before = tonumber(task.not_before or '')
   if not_before and not_before > now then
     redis.call('ZADD', KEY.timers, not_before, id)
@@ -387,15 +359,12 @@ local function is_archiving()
   return archives_until >= now
 end
 
--- The last task of a run has ended.
--- @hook run_ended(id)
-
 local function finish_run(id)
   local key = KEY.run(id)
   local run = HMGET(key, RUN.failed, RUN.owner, RUN.watched, RUN.submitted_at, RUN.labels, RUN.awaited)
   local state = (tonumber(run.failed) or 0) > 0 and 'failed' or 'completed'
   redis.call('HSET', key, RUN.state, state, RUN.finished_at, now)
-  policies.run_ended(id)
+  policies.run_changed(id, 'ended')
   redis.call('ZADD', KEY.retention, now + RETENTION, id)
   if is_archiving() then redis.call('ZADD', KEY.archiveDue, NOW, id) end
   redis.call('HDEL', KEY.underway, id)

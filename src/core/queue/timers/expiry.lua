@@ -144,9 +144,6 @@ local function check_marks(id, run)
   redis.call('ZADD', KEY.sweeps, 'XX', 'LT', NOW, root)
 end
 
--- With PostgreSQL: the last run of a tree has been deleted.
--- @hook tree_deleted(root)
-
 -- Call when a run's tasks are deleted.
 local function forget_run(id)
   local indexes = has_postgres and redis.call('HGET', KEY.indexed, id)
@@ -154,7 +151,7 @@ local function forget_run(id)
   if not has_postgres then return end
   local function forget_if_empty(root)
     local tree = KEY.tree(root)
-    if redis.call('EXISTS', tree, KEY.task(root), KEY.run(root)) == 0 then policies.tree_deleted(root) end
+    if redis.call('EXISTS', tree, KEY.task(root), KEY.run(root)) == 0 then policies.run_changed(root, 'deleted') end
   end
   forget_if_empty(id)
   for root in string.gmatch(indexes or '', 'tree:{(.-)}') do

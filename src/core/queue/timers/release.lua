@@ -74,7 +74,7 @@ for _, id in ipairs(redis.call('ZRANGEBYSCORE', KEY.suspended, '-inf', now, 'LIM
   if budget <= 0 then break end
   budget = budget - 1 - lazy.suspended.check_suspended(id, ready)
 end
-policies.admit_later()
+policies.flush()
 local wait = ms_until_first(timed)
 local more = #due >= max or wait == 0 or ms_until_first(polled) == 0
 flush_notices()

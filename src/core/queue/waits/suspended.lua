@@ -19,21 +19,18 @@ local CACHED_LOG_MS = 25 * 3600 * 1000
 -- The maximum number of tasks resumed per call. A manager resumes the rest immediately.
 local RESUME_BATCH_SIZE = 250
 
--- Whether the end of such a target is told to the one task that waits for it, so that it needs no list of waiters.
--- @hook is_answered(kind)
-
--- -> whether a target of a policy's own kind has ended | nil: no policy knows the kind
+-- -> whether a target of a policy's own kind has ended | nil: no policy knows the kind; and whether its end is told to
+--   the one task that waits for it, so that it needs no list of waiters
 -- @hook is_over(kind, name)
 
 -- A task has begun to wait for these targets. `asks`: one of them is an approval.
 -- @hook suspended(id, targets, asks)
 
--- A task is no longer suspended.
--- @hook resumed(id, task)
-
 local function is_answered_to_task(target)
-  local kind = decode_target(target)
-  return kind == 'approval' or kind == 'handoff' or kind == 'event' or kind == 'inbox' or policies.is_answered(kind)
+  local kind, name = decode_target(target)
+  if kind == 'approval' or kind == 'handoff' or kind == 'event' or kind == 'inbox' then return true end
+  local _, is_answered = policies.is_over(kind, name)
+  return is_answered
 end
 
 -- -> whether the target has finished or expired, and whether it is itself waiting for tasks
@@ -76,7 +73,7 @@ local function notify_holder(id, holder) notify(holder, '{"kind":"recall","id":"
 local function stop_waiting(id, task)
   redis.call('ZREM', KEY.suspended, id)
   redis.call('HDEL', KEY.task(id), TASK.resumes_at, TASK.resumes_on, TASK.recalled)
-  policies.resumed(id, task)
+  policies.leaving(id, task, 'suspended')
 end
 
 -- Clears all of it. The holder of a cached task is told, so that it frees the memory.

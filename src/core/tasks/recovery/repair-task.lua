@@ -257,6 +257,6 @@ elseif not is_run then
   put('retention', retention, is_alone_in_run and over and (score(retention) or now + RETENTION) or nil)
   put('runs', runs, is_alone_in_run and (score(runs) or tonumber(task.submitted_at) or now) or nil)
 end
-policies.admit_later()
+policies.flush()
 flush_notices()
 return { repaired, ready }
