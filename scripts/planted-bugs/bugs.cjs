@@ -191,7 +191,7 @@ module.exports = {
   },
   'G8-draining': {
     effect: 'New work waits for a release whose agents are all draining',
-    file: 'src/core/policies/routing/routes.lua',
+    file: 'src/core/policies/releases/routes.lua',
     correct: "and redis.call('SISMEMBER', KEY.draining, agent) == 0",
     faulty: '',
     test: 'core/policies/releases/releases.live.test.ts',

@@ -12,7 +12,7 @@ module.exports = {
   },
   'unhealthy-least-connections': {
     effect: 'An unhealthy agent gets least-connections tasks when no healthy agent has room',
-    file: 'src/core/policies/routing/agents.lua',
+    file: 'src/core/queue/routing/agents.lua',
     correct: 'if task.least_connections and not address and condition_of',
     faulty: 'if task.least_connections and address and condition_of',
     test: 'core/queue/deliver/rules.live.test.ts',

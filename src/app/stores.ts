@@ -204,7 +204,7 @@ export function commonStores(connections: StoreConnections): Stores {
         require('../core/policies/limits/redis-store.js') as typeof import('../core/policies/limits/redis-store.js');
       return new LimitStore(redis, keys);
     }),
-    agents: new RedisAgentStore(redis, subscriber, keys, { clock, random }),
+    agents: new RedisAgentStore(redis, subscriber, keys, { clock }),
     formats: new FormatStore(redis, subscriber, keys, clock),
     audits: atFirstUse(() => {
       const { RedisAuditStore } =

@@ -29,7 +29,6 @@ import { limitKeys } from './policies/limits/keys.js';
 import { lockEvents } from './policies/locks/events.js';
 import { lockKeys } from './policies/locks/keys.js';
 import { releaseKeys } from './policies/releases/keys.js';
-import { routingKeys } from './policies/routing/keys.js';
 import { suspectKeys } from './policies/suspects/keys.js';
 import { retentionKeys } from './ports/retention/keys.js';
 import { tenantKeys } from './ports/tenants/keys.js';
@@ -48,7 +47,6 @@ import { mismatchKeys } from './workflows/mismatches/keys.js';
 
 export const CORE_KEYS = {
   ...taskKeys,
-  ...routingKeys,
   ...suspectKeys,
   ...retentionKeys,
   ...limitKeys,

@@ -183,7 +183,6 @@ export abstract class CoreInstance {
     this.dispatcher = new Dispatcher({
       bus,
       tasks,
-      agents,
       clock,
       prefix,
       cloudEvents: config.MUSTER_CLOUDEVENTS === 'binary',

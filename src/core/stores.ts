@@ -25,7 +25,6 @@ import type { LimitStore } from './policies/limits/redis-store.js';
 import type { LockStore } from './policies/locks/redis-store.js';
 import type { PinStore } from './policies/releases/pin-store.js';
 import type { ReleaseStore } from './policies/releases/store.js';
-import type { RoutingStore } from './policies/routing/store.js';
 import type { Turns } from './ports/modules.js';
 import type { Database, Recovery, RecoveryStore } from './ports/recovery/store.js';
 import type { RetentionStore } from './ports/retention/store.js';
@@ -52,8 +51,7 @@ export interface TaskStore
     TaskRepair,
     BacklogStore,
     GateStore,
-    PinStore,
-    RoutingStore {}
+    PinStore {}
 
 /** The partitions of an installation in a Redis Cluster. */
 export interface Partitioning {

@@ -19,7 +19,7 @@ import { maxCost } from '../../base/process/memory-budget.js';
 import { type Names, sleep } from '../../base/time/clock.js';
 import { brokerUserOf } from '../../core/access/identity.js';
 import { enlist, refusalTime, runEntry, waitlistFor } from '../../core/policies/backlog/waitlist/entry.js';
-import { copyOf } from '../../core/queue/attempt/left-inboxes.js';
+import { copyOf } from '../../core/queue/deliver/copy.js';
 import { hasNoRoom, isWorthRetrying } from '../../core/queue/attempt/store-message.js';
 import { publishedIn } from '../../core/queue/dead-letters/letter.js';
 import { deadLetterMalformed } from '../../core/queue/dead-letters/message.js';

@@ -1,21 +1,19 @@
-// Handles a message in `muster.rescue`: it has waited too long in an agent's inbox or on a waitlist, or its agent has left.
+// Handles a message in `muster.rescue`: it has waited too long in an agent's inbox or on a waitlist, or has found no inbox.
 
 import { addressOf, exchangeName } from '../../base/bus/names.js';
 import type { Delivery } from '../../base/bus/port.js';
 import { Malformed } from '../../base/errors/errors.js';
-import { toClass } from '../../base/priority.js';
 import { hasLeftWaitlist } from '../../core/policies/backlog/waitlist/message.js';
 import { toClaim } from '../../core/queue/attempt/claim.js';
-import { copyOf } from '../../core/queue/attempt/left-inboxes.js';
+import { copyOf } from '../../core/queue/deliver/copy.js';
 import { storeDelivery } from '../../core/queue/attempt/store-message.js';
 import { decodeTask } from '../../core/queue/deliver/read-message.js';
-import type { Task } from '../../core/tasks/contract.js';
 import type { Instance } from '../instance.js';
 import { rescueWaitlisted } from './waitlists.js';
 
 /**
- * A task that is assigned to the agent, or needs tags or a release, is dispatched again. Any other goes to the queue of
- * its capability. Safe to repeat. The caller acknowledges the delivery afterwards.
+ * A stored task gets another place, usually the list of its agent. One that Redis has lost goes to the queue of its
+ * capability, whose reader stores it again. Safe to repeat. The caller acknowledges the delivery afterwards.
  */
 export async function rescueMessage(instance: Instance, delivery: Delivery): Promise<void> {
   const { ports, config } = instance;
@@ -26,8 +24,7 @@ export async function rescueMessage(instance: Instance, delivery: Delivery): Pro
   if (typeof key !== 'string')
     throw Malformed('The message from an inbox', "it has no header 'x-muster-key' to route it by");
   const task = messageId === undefined ? undefined : await ports.tasks.find(messageId);
-  if (task !== undefined && (task.assigned_to ?? task.requires ?? task.pinned) !== undefined)
-    return dispatchAgain(instance, task);
+  if (task !== undefined) return ports.tasks.messageGone(task.id);
   await ports.bus.publish(copyOf(delivery, exchangeName(config.MUSTER_PREFIX, 'task'), key));
 }
 
@@ -41,10 +38,5 @@ async function rescuePublished(instance: Instance, delivery: Delivery): Promise<
   if (stored === undefined) return;
   if (stored.expiresAt !== undefined && stored.expiresAt <= ports.clock.now())
     await taskCommands.expire(stored.id, read.fingerprint);
-  const task = await ports.tasks.find(stored.id);
-  if (task !== undefined) await dispatchAgain(instance, task);
-}
-
-async function dispatchAgain({ ports }: Instance, { id, priority }: Task): Promise<void> {
-  await ports.tasks.dispatched([{ id, priority: toClass(priority), isGone: true }], 0);
+  await ports.tasks.messageGone(stored.id);
 }

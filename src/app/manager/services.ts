@@ -10,7 +10,6 @@ import { DeferredChecks } from '../../core/policies/backlog/deferred-checks.js';
 import { overflowCounter } from '../../core/policies/backlog/overflow.js';
 import { deadlockDetector } from '../../core/policies/locks/deadlocks/detector.js';
 import { leftLocks, lockSweeper } from '../../core/policies/locks/sweeper.js';
-import { leftInboxes } from '../../core/queue/attempt/left-inboxes.js';
 import { rescueAll } from '../../core/queue/attempt/rescue.js';
 import { letterIndexer } from '../../core/queue/dead-letters/indexer.js';
 import { successRecorder } from '../../core/queue/dead-letters/last-success.js';
@@ -98,8 +97,6 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     versionWatch(instance),
     ...conversationKeepers(chatDepsOf({ instance })),
     ...archiveServices(instance),
-    // Before the reaper, whose first pass announces the agents that died while no manager ran.
-    ...leftInboxes(instance),
     reaper(instance, (holder, cause) => rescueAll(settling, holder, cause)),
     lockSweeper(instance),
     leftLocks(instance),

@@ -15,7 +15,7 @@ import {
   plainKey,
 } from '../../base/bus/topology.js';
 import { sleep } from '../../base/time/clock.js';
-import { copyOf } from '../../core/queue/attempt/left-inboxes.js';
+import { copyOf } from '../../core/queue/deliver/copy.js';
 import type { DeadLetterStore } from '../../core/queue/dead-letters/store.js';
 import { type AgentQueuesDeps, agentOfInbox, tapQueues, topologiesOf } from '../../core/queue/deliver/agent-queues.js';
 import { withoutEnded } from '../../core/queue/deliver/parked-tasks.js';

@@ -9,7 +9,7 @@ import { refusedTopology } from '../../base/bus/topology.js';
 import { admit, type Entry, enlist, readEntry, waitlistFor } from '../../core/policies/backlog/waitlist/entry.js';
 import { fromWaitlist, queueOf } from '../../core/policies/backlog/waitlist/message.js';
 import { capOf, classOf } from '../../core/policies/backlog/waitlist/store.js';
-import { copyOf } from '../../core/queue/attempt/left-inboxes.js';
+import { copyOf } from '../../core/queue/deliver/copy.js';
 import { DEFERRED_MS, deadLetter, isWorthRetrying } from '../../core/queue/attempt/store-message.js';
 import type { Instance } from '../instance.js';
 

@@ -90,8 +90,6 @@ const DELIVERY_LIMIT = 20;
 // of RabbitMQ 4.0 the 21st read would delete it.
 const KEEP_FOREVER = 1_000_000;
 export const INBOX_TTL_MS = 5 * 60_000;
-/** How many messages of its inbox an agent holds beyond its slots, to sort them by class. */
-export const INBOX_READ_AHEAD = 256;
 // Longer than the time to live of its messages, so that the queue is empty when it expires: an expiring queue does not
 // dead-letter.
 const INBOX_EXPIRES_MS = 24 * 3_600_000;

@@ -7,11 +7,9 @@ import { budgetsPolicy } from './budgets/policy.js';
 import { limitsPolicy } from './limits/policy.js';
 import { locksPolicy } from './locks/policy.js';
 import { releasesPolicy } from './releases/policy.js';
-import { routingPolicy } from './routing/policy.js';
 
 export const POLICIES: Policies = [
   breakersPolicy,
-  routingPolicy,
   limitsPolicy,
   locksPolicy,
   releasesPolicy,

@@ -7,12 +7,10 @@ import { budgetRunFields, budgetTaskFields } from './budgets/keys.js';
 import { limitFields } from './limits/keys.js';
 import { lockFields } from './locks/keys.js';
 import { releaseFields, releaseRunFields } from './releases/keys.js';
-import { routingFields } from './routing/keys.js';
 import { suspectFields } from './suspects/keys.js';
 
 export const TASK = defineHash('TASK', {
   ...queueFields,
-  ...routingFields,
   ...suspectFields,
   ...limitFields,
   ...lockFields,

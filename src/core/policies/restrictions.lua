@@ -9,11 +9,8 @@ local function is_unrestricted()
       KEY.paused,
       KEY.openBreakers,
       KEY.releases,
-      KEY.draining,
-      KEY.health,
       KEY.backlogCaps,
-      KEY.waitlists,
-      KEY.stalled
+      KEY.waitlists
     )
   return restrictions == 0
 end

@@ -3,7 +3,6 @@
 // step is atomic in the store, and a manager finishes incomplete work.
 
 import { errorRecord } from '../../base/errors/record.js';
-import { toClass } from '../../base/priority.js';
 import type { TaskMessage, TaskReason } from '../tasks/contract.js';
 import type { Redrive, RedriveAnswer } from './dead-letters/task-store.js';
 import type { QueueCommandsDeps } from './deps.js';
@@ -101,9 +100,8 @@ export class QueueCommands {
     const { tasks, emitter, history } = this.#deps;
     // RabbitMQ counts from the publication, but a delayed task has until its own `startBy`, and needs a new message.
     const body = fingerprint === undefined ? undefined : await tasks.body(id);
-    const { not_before, unique, priority } = JSON.parse(body ?? '{}') as TaskMessage;
-    if ((not_before ?? unique?.debounce_ms) !== undefined)
-      return tasks.dispatched([{ id, priority: toClass(priority), isGone: true }], 0);
+    const { not_before, unique } = JSON.parse(body ?? '{}') as TaskMessage;
+    if ((not_before ?? unique?.debounce_ms) !== undefined) return tasks.messageGone(id);
     const reason = 'deadline';
     const note = `Task ${id} did not start within the 'expiration' of its AMQP message.`;
     const answer = await tasks.cancel(id, {
@@ -171,21 +169,20 @@ export class QueueCommands {
     return { capability: task?.capability ?? '', attempt: (task?.attempt ?? 0) + 1 };
   }
 
-  /** Emits task.ready and dispatches the tasks. `elsewhere` avoids their previous agent, which is unresponsive. */
-  release(ready: readonly ReadyTask[], { elsewhere = false } = {}): void {
+  /** Emits task.ready and dispatches the tasks. */
+  release(ready: readonly ReadyTask[]): void {
     if (ready.length === 0) return;
     const { emitter, dispatcher } = this.#deps;
     for (const task of ready) emitter.emit('task.ready', { task: task.id, capability: task.capability });
-    dispatcher.dispatch(elsewhere ? ready.map((task) => ({ ...task, elsewhere })) : ready);
+    dispatcher.dispatch(ready);
   }
 
   /**
-   * Carries out the consequences of a settlement: publishes a delayed retry, dispatches dependents that became ready,
+   * Carries out the consequences of a settlement: dispatches dependents that became ready,
    * emits events for those that failed with the task, and releases the remaining dependents in batches.
    * `onEnded` gets the id of each dependent that ends.
    */
   async dispatchReleased(answer: SettleAnswer, onEnded?: (id: string) => void): Promise<void> {
-    if (answer.delayed !== undefined) this.#deps.dispatcher.delay(answer.delayed.task, answer.delayed.afterMs);
     const { tasks, dispatcher } = this.#deps;
     for (let step: SettleAnswer = answer; ; step = await tasks.release(RELEASE, dispatcher.assigns)) {
       this.release(step.ready);

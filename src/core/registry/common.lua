@@ -11,7 +11,7 @@
 -- @include presence
 -- @include base/redis/lists
 -- @include instance-codec
--- @include core/policies/routing/route-codec
+-- @include core/queue/routing/route-codec
 
 -- The lease of an instance that was declared dead. 1: it expired. 2: its process is gone or was replaced.
 local EXPIRED, GONE = 1, 2
@@ -67,7 +67,7 @@ end
 
 -- An agent's full record: the live fields, then the stored ones. `stored`: the stored JSON without its opening '{'.
 local function full_record(agent, instance, capacity, stored)
-  local in_flight = load_of(agent, instance)
+  local in_flight = load_of(instance)
   local status = in_flight >= capacity and 'busy' or 'active'
   if not is_online(agent, instance) then status = 'offline' end
   local beat = tonumber(redis.call('GET', KEY.beat(agent)) or '')

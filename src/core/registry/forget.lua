@@ -6,7 +6,7 @@
 -- Reply: 1 | 0: the instance stays, or was unknown
 
 -- @include common
--- @include core/policies/routing/traits
+-- @include core/policies/releases/traits
 
 local instance = ARGV[3]
 if lease_of(instance) > now then return 0 end

@@ -8,6 +8,9 @@ local function is_http_agent(instance) return string.sub(instance, 1, 5) == 'htt
 -- The replicas of an HTTP agent share its id. -> that id | nil: it is no HTTP agent
 local function http_agent_of(instance) return string.match(instance, '^http:(.*)%-%w+$') end
 
+-- The name under which all replicas of an HTTP agent receive notices.
+local function replicas_of(agent) return 'http:' .. agent end
+
 -- '<capacity> <instance>'. A stored capacity may end in '.0' or '.00'.
 local function encode_offer(capacity, instance) return capacity .. ' ' .. instance end
 

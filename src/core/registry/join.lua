@@ -9,7 +9,7 @@
 --   capacity
 --   card: JSON of the agent's card, without its opening '{'
 --   only if the id is free: "new" | "running": and the instance has its lease | ''
---   traits: see writeTraits in routing/names.ts
+--   traits: see writeTraits in policies/releases/traits.ts
 -- ARGV[11..]: per capability that it offers: the name, then a space and its limits if it declares some
 -- Reply: JSON of its record | nil if it did not join
 --
@@ -17,7 +17,7 @@
 
 -- @include common
 -- @include declarations
--- @include core/policies/routing/traits
+-- @include core/policies/releases/traits
 
 local agent, instance, kind, lease_ms, capacity, card, if_free, traits = unpack(ARGV, 3, 10)
 lease_ms, capacity = tonumber(lease_ms), tonumber(capacity)
@@ -40,7 +40,7 @@ if former_record and former_record.instance == instance then
   withdraw_kinds(former_record)
   redis.call('HDEL', KEY.agents, former)
   redis.call('HDEL', KEY.health, former)
-  redis.call('DEL', KEY.reserved(former), KEY.beat(former))
+  redis.call('DEL', KEY.beat(former))
   redis.call('ZADD', KEY.queues, 'GT', now, encode_inbox(former))
   stays_draining = redis.call('SREM', KEY.draining, former) == 1
   announce_left(former, '', 'stopped')
@@ -69,6 +69,10 @@ for _, capability in ipairs(old and old.capabilities or {}) do
 end
 if old then withdraw_kinds(old) end
 record_traits(instance, traits, offered)
+-- A bus-only agent cannot read its list, so a manager must (routing/serve-lists.lua).
+if kind == 'bus' and redis.call('EXISTS', KEY.pickList(own_list(agent))) == 1 then
+  redis.call('ZADD', KEY.routes, now, own_list(agent))
+end
 
 local is_same = not is_new and string.sub(old_json, -#card) == card
 local created, updated = old and old.created_at or iso(now), is_same and old.updated_at or iso(now)

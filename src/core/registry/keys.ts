@@ -10,7 +10,6 @@ export const registryKeys = {
     'lent',
     'hash; instance -> number of its tasks that occupy no slot because they are waiting for one, or for other tasks; if negative, its stuck slots',
   ),
-  reserved: key((agent: string) => `reserved:${agent}`, 'set per agent; tasks sent to its inbox and not yet claimed'),
   learned: key(
     (capability: string) => `learned:${capability}`,
     'string per capability; "off", or the percentage of least-connections tasks to route by cost, then pairs of agent and cost; a second line has the same for each value of a label; TTL 1 min',
@@ -54,7 +53,11 @@ export const registryKeys = {
   draining: key('draining', 'set; agent ids that take no new work'),
   health: key('health', 'hash; agent id -> health status'),
   paused: key('paused', 'set; capabilities whose queues are paused'),
-  // Named like `waiters`, so that existing Redis users may access it.
+  // These two are named like `waiters`, so that existing Redis users may access them.
+  traits: key(
+    'waiters:#traits',
+    'hash; instance -> "<release> <workflow versions> <tags>" of an agent that has any; until the instance is removed',
+  ),
   stalled: key('waiters:#stalled', 'hash; instance -> ms since when its event loop has been blocked'),
   pauses: key('pauses', 'hash; capability -> JSON of the reason, actor and start of its pause; until it is resumed'),
   instanceChannel: key(

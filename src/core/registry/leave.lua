@@ -9,7 +9,7 @@
 
 -- @include common
 -- @include declarations
--- @include core/policies/routing/traits
+-- @include core/policies/releases/traits
 
 local agent, instance, reason, keep_ms = unpack(ARGV, 3, 6)
 local json = redis.call('HGET', KEY.agents, agent)
@@ -52,8 +52,6 @@ end
 if was_online then redis.call('ZADD', KEY.queues, 'GT', needed_until, encode_inbox(agent)) end
 redis.call('HDEL', KEY.lent, instance)
 redis.call('HDEL', KEY.stalled, instance)
--- When the agent returns, tasks waiting in its inbox must not fill its slots.
-redis.call('DEL', KEY.reserved(agent))
 redis.call('SREM', KEY.draining, agent)
 redis.call('HDEL', KEY.health, agent)
 if reason == 'stopped' then

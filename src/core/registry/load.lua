@@ -9,7 +9,7 @@
 local answers = {}
 for i = 3, #ARGV, 2 do
   local agent, instance = unpack(ARGV, i, i + 1)
-  answers[#answers + 1] = load_of(agent, instance)
+  answers[#answers + 1] = load_of(instance)
   answers[#answers + 1] = redis.call('GET', KEY.beat(agent)) or ''
 end
 return answers

@@ -27,10 +27,9 @@ local function lent_by(instance)
   return any_lent and tonumber(redis.call('HGET', KEY.lent, instance) or '') or 0
 end
 
--- An agent's occupied slots: its running tasks plus its reservations.
-local function load_of(agent, instance)
+-- The number of an agent's occupied slots.
+local function load_of(instance)
   local held = redis.call('SCARD', KEY.held(instance))
   -- Clamped, because a task that has just finished may still be counted as lent.
-  if held > 0 or is_http_agent(instance) then held = math.max(0, held - lent_by(instance)) end
-  return held + redis.call('SCARD', KEY.reserved(agent))
+  return (held > 0 or is_http_agent(instance)) and math.max(0, held - lent_by(instance)) or 0
 end

@@ -13,7 +13,7 @@ import { type Argument, jsonForLua, loadScript, type ScriptRunner, scriptRunner 
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { type Cancel, type Clock, type Random, systemClock, systemRandom } from '../../base/time/clock.js';
 import type { CoreKeys } from '../catalog.js';
-import { writeTraits } from '../policies/routing/names.js';
+import { writeTraits } from '../policies/releases/traits.js';
 import { beat } from './beat.js';
 import { storedCard } from './card.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
@@ -27,7 +27,6 @@ import {
   type LeftGuard,
   type Pause,
   type RegistryChange,
-  type Reservation,
 } from './store.js';
 
 const script = (name: string) => loadScript('core/registry', name);
@@ -35,7 +34,6 @@ const scripts = {
   join: script('join'),
   leave: script('leave'),
   load: script('load'),
-  reserve: script('reserve'),
   silent: script('silent'),
   isFull: script('is-full'),
   find: script('find'),
@@ -50,24 +48,20 @@ const scripts = {
 
 /** Keeps the run time of the scripts below a millisecond or two. */
 const AGENTS_PER_CALL = 250;
-const TASKS_PER_RESERVE = 100;
 const CHANNELS_PER_CALL = 1000;
 const MANAGER = /^manager-[a-z0-9]+$/;
 
 export interface AgentStoreOptions {
   readonly clock?: Clock;
-  readonly random?: Random;
   /** Tests only: replaces the Redis clock in the scripts, in ms. */
   readonly now?: () => number;
 }
 
 export class RedisAgentStore implements AgentStore {
-  readonly reserve: AgentStore['reserve'];
   readonly #redis: Redis;
   readonly #keys: CoreKeys;
   readonly #run: ScriptRunner<typeof scripts>;
   readonly #clock: Clock;
-  readonly #random: Random;
   readonly #now: (() => number) | undefined;
   readonly #processes = new ProcessWatch();
   readonly #changes: Channels<RegistryChange>;
@@ -81,12 +75,7 @@ export class RedisAgentStore implements AgentStore {
     this.#keys = keys;
     this.#run = scriptRunner(redis, scripts, keys.prefix, options.now);
     this.#clock = options.clock ?? systemClock;
-    this.#random = options.random ?? systemRandom;
     this.#now = options.now;
-    const reserve = batchedOn<Parameters<AgentStore['reserve']>, Reservation>(redis, TASKS_PER_RESERVE, (items) =>
-      this.#reserveBatch(items),
-    );
-    this.reserve = (...request) => reserve(request);
     redis.on('close', () => this.#processes.reset());
   }
 
@@ -162,14 +151,6 @@ export class RedisAgentStore implements AgentStore {
 
   async forget(instance: string): Promise<void> {
     await this.#run('forget', [instance]);
-  }
-
-  async #reserveBatch(items: readonly Parameters<AgentStore['reserve']>[]): Promise<Reservation[]> {
-    // The first argument is the retention period of a task script, which this one does not use.
-    const args: Argument[] = ['', Math.floor(this.#random() * 2 ** 31)];
-    for (const [capability, taskId, isLost] of items) args.push(capability, taskId, isLost ? 1 : 0);
-    const replies = (await this.#run('reserve', args)) as [string, string][];
-    return replies.map(([outcome, what]) => (outcome === 'none' ? ({ none: what } as Reservation) : { agent: what }));
   }
 
   async #isFull(): Promise<boolean> {

@@ -42,7 +42,6 @@ export interface Pause {
   readonly since?: number;
 }
 
-export type Reservation = { readonly agent: string } | { readonly none: 'no_agent' | 'all_full' | 'listed' };
 
 export interface LeftGuard {
   readonly agent: string;
@@ -88,17 +87,10 @@ export interface AgentStore {
   pauses(): Promise<ReadonlyMap<string, Pause>>;
   /**
    * Sets the number of an instance's tasks that are waiting for other tasks. Their slots are lent: `in_flight` and
-   * reserve() do not count them. A negative number adds slots that are occupied without a task. No effect unless the
+   * least-connections do not count them. A negative number adds slots that are occupied without a task. No effect unless the
    * instance is a registered agent.
    */
   setLent(instance: string, count: number): Promise<void>;
-  /**
-   * Atomically reserves a slot for a task at the best agent that may take it (routing/agents.lua), in place of an
-   * earlier reservation. With `isLost`, the earlier agent is not blamed for the missing claim.
-   * A task with a route that gets no slot is 'listed': it waits in the route's
-   * pick list, and needs no further call.
-   */
-  reserve(capability: string, taskId: string, isLost?: boolean): Promise<Reservation>;
   /**
    * Instances whose lease has expired or whose process has closed its connections. Also returns, once each, instances
    * whose record disappeared several seconds ago, because nothing else would rescue their tasks.

@@ -7,7 +7,7 @@ import { agentName, limitKey, limitKeyWithWeight, name } from '../../base/names.
 import { priorityInput } from '../../base/priority.js';
 import { withAlternatives } from '../../base/validation/alternatives.js';
 import { SCHEDULE_ALTERNATIVES } from '../../base/wire/task-alternatives.js';
-import { requiredTags } from '../policies/routing/contract.js';
+import { requiredTags } from '../queue/routing/contract.js';
 import { constraints, limitKeys, lockNames, orderKey, rootFields } from '../tasks/contract.js';
 
 /** Leaves room for the timestamp in a task id, which starts with the schedule's name. */

@@ -1,6 +1,5 @@
 // The kernel's commands, and those with which operators and approvers change a waiting task.
 
-import { ladderAtLeastMs } from '../../base/bus/delay-ladder.js';
 import { PRIORITIES, type Priority, toClass } from '../../base/priority.js';
 import type { Journal } from '../journal/store.js';
 import type { BudgetStore } from '../policies/budgets/store.js';
@@ -36,8 +35,7 @@ export class TaskCommands extends QueueCommands {
       answer = await tasks.setPriority(id, toClass(priority));
     if (answer.outcome === 'refused') throw PriorityFixed(id, answer.state);
     if (answer.outcome === 'unknown') throw TaskNotFound(id);
-    const { capability, ready, delayed } = answer;
-    if (delayed !== undefined) this.#deps.dispatcher.delay(delayed.task, ladderAtLeastMs(delayed.afterMs));
+    const { capability, ready } = answer;
     this.release(ready);
     const previous = PRIORITIES[answer.previous];
     if (previous !== priority) emitter.emit('task.priority_changed', { task: id, capability, priority, previous, by });

@@ -16,7 +16,7 @@ import { inputRef, valueRef } from '../data/values/contract.js';
 import type { BudgetTerms } from '../policies/budgets/contract.js';
 import { budgetFields } from '../policies/budgets/contract.js';
 import { lockName } from '../policies/locks/contract.js';
-import { requiredTags } from '../policies/routing/contract.js';
+import { requiredTags } from '../queue/routing/contract.js';
 import { untrusted } from '../queue/task/untrusted/contract.js';
 
 /** All task states; the last three are final. 'dispatched' is a ready task whose message the broker confirmed. */

@@ -6,7 +6,7 @@ import { redisBacklog } from '../policies/backlog/redis-store.js';
 import { redisGates } from '../policies/breakers/redis-gates.js';
 import { POLICIES } from '../policies/index.js';
 import { redisPins } from '../policies/releases/redis-pins.js';
-import { redisRouting } from '../policies/routing/redis.js';
+import { redisRouting } from '../queue/routing/redis.js';
 import { redisAttempts } from '../queue/attempt/redis.js';
 import { redisDeadTasks } from '../queue/dead-letters/redis-tasks.js';
 import { redisDispatch } from '../queue/deliver/redis.js';

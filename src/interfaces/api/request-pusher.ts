@@ -34,7 +34,7 @@ import { isPushed, requestDelivery } from '../../core/messaging/requests/deliver
 import { BAD_RESPONSE, LOST } from '../../core/messaging/requests/reply.js';
 import { RequestSlots, type Waiter } from '../../core/messaging/requests/slots.js';
 import { termsIn } from '../../core/messaging/requests/terms.js';
-import { copyOf } from '../../core/queue/attempt/left-inboxes.js';
+import { copyOf } from '../../core/queue/deliver/copy.js';
 import type { AgentRecord } from '../../core/registry/contract.js';
 import {
   admit,

@@ -3,7 +3,7 @@
 // the claim takes, since a returned message counts towards its delivery limit.
 import type { Delivery } from '../../base/bus/port.js';
 import type { PriorityClass } from '../../base/priority.js';
-import { afterPick, NO_PICKS, type PickCounts, type PickKind } from '../../core/policies/routing/pick-lists.js';
+import { afterPick, NO_PICKS, type PickCounts, type PickKind } from '../../core/queue/routing/pick-lists.js';
 import type { TaskQueues } from '../../core/queue/deliver/task-queues.js';
 import type { Turn } from '../../core/tasks/rules/turns.js';
 import type { RoundRobin } from '../../core/worker/intake/round-robin.js';
@@ -14,15 +14,13 @@ const ALL_CLASSES = [true, true, true, true];
 export interface PickTurn {
   readonly kind: PickKind;
   readonly priority: PriorityClass;
+  readonly turn: Turn;
 }
 
 export type Fetched = Delivery | PickTurn;
 
 /** What has been fetched, or the queue from which to fetch a message. */
-interface Slot {
-  readonly source: Fetched | string;
-  readonly turn: Turn;
-}
+type Slot = Fetched | string;
 
 export class BatchFetcher {
   readonly #queues: Pick<TaskQueues, 'take'>;
@@ -31,8 +29,6 @@ export class BatchFetcher {
   readonly #depths = new Map<string, number>();
   /** An estimate has run out. The step ends, since that queue may have more and may be the most urgent. */
   #isUncertain = false;
-
-  readonly #turnOf = new Map<Fetched, Turn>();
   #picks: PickCounts;
 
   constructor(queues: Pick<TaskQueues, 'take'>, turns: RoundRobin, picks = NO_PICKS) {
@@ -41,10 +37,10 @@ export class BatchFetcher {
     this.#picks = picks;
   }
 
-  /** Call it for a message that was spare, or a pick that found no task. */
-  wasEmpty(fetched: Fetched): void {
-    if ('kind' in fetched) this.#picks = afterPick(this.#picks, fetched.kind, fetched.priority, Infinity);
-    this.#turns.restore(this.#turnOf.get(fetched)!);
+  /** Call it for a pick that has found no task. */
+  wasEmpty({ kind, priority, turn }: PickTurn): void {
+    this.#picks = afterPick(this.#picks, kind, priority, Infinity);
+    this.#turns.restore(turn);
   }
 
   /** Up to `max` messages and picks; none if the queues are empty. Rejects only if it has fetched nothing. */
@@ -61,13 +57,13 @@ export class BatchFetcher {
     this.#isUncertain = false;
     try {
       while (slots.length < max && !this.#isUncertain) {
-        const source = await this.#turns.get<Slot['source']>(
+        const source = await this.#turns.get<Slot>(
           { get: (queue) => this.#slotFrom(queue), picks: this.#picks, pick: (...args) => this.#pick(...args) },
           ALL_CLASSES,
           skipped,
         );
         if (source === undefined) break;
-        slots.push({ source, turn: this.#turns.lastTurn! });
+        slots.push(source);
       }
     } catch (error) {
       // Fetched messages must reach the caller. A persistent failure surfaces in the next call.
@@ -76,9 +72,9 @@ export class BatchFetcher {
     return slots;
   }
 
-  #pick(kind: PickKind, priority: PriorityClass): PickTurn {
-    this.#picks = afterPick(this.#picks, kind, priority);
-    return { kind, priority };
+  #pick(kind: PickKind, turn: Turn): PickTurn {
+    this.#picks = afterPick(this.#picks, kind, turn.class);
+    return { kind, priority: turn.class, turn };
   }
 
   async #slotFrom(queue: string): Promise<Delivery | string | undefined> {
@@ -91,20 +87,14 @@ export class BatchFetcher {
   }
 
   async #fill(slots: readonly Slot[]): Promise<Fetched[]> {
-    const queues = slots.map(({ source }) => source).filter((source) => typeof source === 'string');
+    const queues = slots.filter((slot) => typeof slot === 'string');
     const planned = Map.groupBy(queues, (queue) => queue);
     const fetched = new Map<string, Delivery[]>();
     // A queue that fails here has no depth, so the next step polls it and reports the failure.
     await Promise.allSettled(
       [...planned].map(async ([queue, { length }]) => fetched.set(queue, await this.#take(queue, length))),
     );
-    return slots.flatMap(({ source, turn }) => {
-      const found = typeof source === 'string' ? fetched.get(source)?.shift() : source;
-      if (found === undefined) return [];
-      this.#turnOf.set(found, turn);
-      if (!('kind' in found)) this.#turns.received(turn, found);
-      return [found];
-    });
+    return slots.flatMap((slot) => (typeof slot === 'string' ? (fetched.get(slot)?.shift() ?? []) : slot));
   }
 
   async #take(queue: string, count: number): Promise<Delivery[]> {

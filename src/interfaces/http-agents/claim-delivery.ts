@@ -9,7 +9,7 @@ import type { Delivery } from '../../base/bus/port.js';
 import { isStoreOutage } from '../../base/errors/store-outage.js';
 import { checkAgainst } from '../../base/json/schema.js';
 import { isLeftToOtherRelease } from '../../core/policies/releases/other-release.js';
-import { pickTask } from '../../core/policies/routing/pick.js';
+import { pickTask } from '../../core/queue/routing/pick.js';
 import { announceStart, type Claimer, claimTask, readTask } from '../../core/queue/attempt/claim.js';
 import type { ClaimedTask, TaskToClaim } from '../../core/queue/attempt/claimed.js';
 import { WORKFLOW_TAG } from '../../core/queue/task/rules/of-workflow.js';
@@ -37,7 +37,7 @@ export class DeliveryClaimer implements Claimer {
   readonly holder: string;
   readonly #instance: Instance;
   readonly #deps: DeliveryClaimerDeps;
-  readonly #empty = new Set<Fetched>();
+  readonly #empty = new Set<PickTurn>();
 
   constructor(instance: Instance, deps: DeliveryClaimerDeps) {
     this.#instance = instance;
@@ -74,24 +74,22 @@ export class DeliveryClaimer implements Claimer {
     this.#keep(await this.#claim(delivery));
   }
 
-  onSpare(delivery: Delivery): void {
-    this.#empty.add(delivery);
-  }
-
   /**
-   * Claims concurrently, and keeps the order. Resolves to the spare messages, and the picks that found no task.
+   * Claims concurrently, and keeps the order. Resolves to the picks that found no task.
    * `capabilities`: those to pick from.
    */
-  async claimAll(fetched: readonly Fetched[], capabilities: readonly string[]): Promise<Fetched[]> {
+  async claimAll(fetched: readonly Fetched[], capabilities: readonly string[]): Promise<PickTurn[]> {
     const claims = fetched.map((one) => ('kind' in one ? this.#pick(one, capabilities) : this.#claim(one)));
     for (const task of await Promise.all(claims)) this.#keep(task);
-    return fetched.filter((one) => this.#empty.delete(one));
+    return fetched.filter((one) => 'kind' in one).filter((turn) => this.#empty.delete(turn));
   }
 
   /** If the response is lost, the agent keeps the task without receiving it, and its next claim returns it. */
   async #pick(turn: PickTurn, capabilities: readonly string[]): Promise<HttpTask | undefined> {
     const { agentId: agent, holder } = this.#deps;
-    const claimed = await pickTask(this.#instance, { ...turn, agent, holder, capabilities }).catch(
+    const { kind, priority } = turn;
+    const failing = kind === 'started' ? this.#instance.breakers.latest.of(agent) : [];
+    const claimed = await pickTask(this.#instance, { kind, priority, agent, holder, capabilities, failing }).catch(
       (error) => void reportFailure(this.#instance.emitter, 'claim', error),
     );
     if (claimed === undefined) this.#empty.add(turn);

@@ -20,7 +20,6 @@ import { AgentNotFound, AgentReplaced } from '../../core/registry/errors.js';
 import { restoreAgentQueues } from '../../core/worker/intake/agent-queues.js';
 import { RoundRobin, sourcesOf } from '../../core/worker/intake/round-robin.js';
 import { HttpPoll, type HttpPollDeps, type PollOutcome } from './poll.js';
-import { sharesInbox } from './replicas.js';
 import { SharedConsumers } from './shared-consumers.js';
 
 export interface ClaimRequest {
@@ -105,17 +104,14 @@ export class HttpClaims {
       }
       const checkInput = request.validatesInput === false ? undefined : inputCheckOf(record.capabilities);
       const unknown = await this.#unknownTasks(holder, request.holding, request.max, checkInput);
-      // A replica also takes the tasks that are addressed to its agent: from that inbox, or else from the pick list.
-      const isSharing = isReplica(record) && (await sharesInbox(this.#instance.ports.agents, record));
-      const watchesPicks = isReplica(record) && !isSharing;
-      const shared = isSharing ? sourcesOf(prefix, agentOf(holder), []) : [];
+      // A replica also takes the tasks that are addressed to its agent.
+      const shared = isReplica(record) ? sourcesOf(prefix, agentOf(holder), []) : [];
       const sources = [...shared, ...sourcesOf(prefix, agentId, offered)];
       const deps: HttpPollDeps = {
         agentId,
         holder,
         sources,
         isReplica: isReplica(record),
-        watchesPicks,
         offered,
         excluded,
         signal,
@@ -125,10 +121,7 @@ export class HttpClaims {
         checkInput,
         release: record.release,
         capabilities: record.capabilities,
-        turns: this.#turnsOf(
-          `${agentId} ${holder} ${isSharing} ${offered}`,
-          () => new RoundRobin(sources, watchesPicks),
-        ),
+        turns: this.#turnsOf(`${holder} ${offered}`, () => new RoundRobin(sources)),
         holding: request.holding,
         max: request.max,
         draining: record.draining,

@@ -1,16 +1,19 @@
 // One long poll of an HTTP agent. It first claims tasks that are already queued. If there are none, it consumes from
-// the agent's queues until a task arrives or the poll times out.
+// the agent's queues and watches its pick lists, until it has a task or the poll times out.
 
 import type { Instance } from '../../app/instance.js';
 import type { HttpTask } from '../../app/manager/on-behalf/claimed-task.js';
 import type { InputCheck } from '../../app/manager/on-behalf/input-check.js';
-import { reportFailure } from '../../base/async/service.js';
+import { repeat, reportFailure } from '../../base/async/service.js';
 import type { Delivery } from '../../base/bus/port.js';
-import { agentOf } from '../../base/instances.js';
+import { propertyOf } from '../../base/errors/record.js';
+import { agentOf, OVER_HTTP } from '../../base/instances.js';
 import type { Cancel } from '../../base/time/clock.js';
 import { ownProbeIn } from '../../core/policies/breakers/capability.js';
 import { breakerOwner } from '../../core/policies/breakers/owner.js';
-import { NO_PICKS, type PickCounts } from '../../core/policies/routing/pick-lists.js';
+import { shelveTask } from '../../core/queue/attempt/claim.js';
+import { countPicks } from '../../core/queue/routing/pick.js';
+import { NO_PICKS, type PickCounts, RECOUNT_MS } from '../../core/queue/routing/pick-lists.js';
 import type { CapabilityRecord } from '../../core/registry/contract.js';
 import type { RegistryChange } from '../../core/registry/store.js';
 import { affectsStanding } from '../../core/worker/intake/release-watch.js';
@@ -19,7 +22,8 @@ import { BatchFetcher, type Fetched } from './batch-fetcher.js';
 import { DeliveryClaimer } from './claim-delivery.js';
 import type { QueueWaiter, SharedConsumers } from './shared-consumers.js';
 
-const WATCH_PICKS_MS = 1000;
+/** How many messages of an inbox are moved to the agent's list together. */
+const SHELVE_BATCH = 128;
 
 export interface HttpPollDeps {
   /** The id of its record, which for a replica differs from that of the agent. */
@@ -28,8 +32,6 @@ export interface HttpPollDeps {
   readonly holder: string;
   readonly sources: readonly Source[];
   readonly isReplica: boolean;
-  /** Set if `sources` lack the inbox of the agent's id, so that no message announces an addressed task. */
-  readonly watchesPicks: boolean;
   readonly turns: RoundRobin;
   readonly consumers: SharedConsumers;
   readonly checkInput: InputCheck | undefined;
@@ -69,7 +71,10 @@ export class HttpPoll implements QueueWaiter {
   #cancelProbe: Cancel = () => undefined;
   #state: 'running' | 'ended' | 'lost' = 'running';
   #isDraining: boolean;
-  #hasPicks = false;
+  /** The pick lists may have changed since they were counted. */
+  #mayHavePicks = false;
+  /** The wait has ended with tasks of the lists, which were claimed in order with all others. */
+  #hasPicked = false;
   /** The capabilities whose new work goes to another release. */
   #superseded: readonly string[] = [];
   #onEnd: () => void = () => undefined;
@@ -87,8 +92,7 @@ export class HttpPoll implements QueueWaiter {
       checkInput,
       released: deps.release === undefined ? undefined : deps.capabilities,
       isOver,
-      // Another process may have taken over an inbox that a replica reads. Its next claim finds that out.
-      onUnfit: async () => (deps.isReplica ? this.#end() : this.#checkStanding()),
+      onUnfit: () => this.#checkStanding(),
       onDraining: () => {
         this.#isDraining = true;
         this.#end();
@@ -114,7 +118,7 @@ export class HttpPoll implements QueueWaiter {
       if (this.claimed.length === 0) {
         await this.#wait(cleanUps);
         // More tasks may have arrived together with the one that ended the wait.
-        if (this.claimed.length > 0 || this.#hasPicks) await this.#claimAvailable();
+        if (this.claimed.length > 0 && !this.#hasPicked) await this.#claimAvailable();
       }
     } finally {
       for (const one of [signal, replaced]) one.removeEventListener('abort', end);
@@ -157,9 +161,13 @@ export class HttpPoll implements QueueWaiter {
 
   /** Claims up to `max` of the tasks that are queued now. */
   async #claimAvailable(): Promise<void> {
-    const { turns, max } = this.#deps;
-    if (this.claimed.length >= max || this.#isAbandoned || this.#isDraining) return;
-    const picks = await this.#countPicks();
+    if (this.claimed.length >= this.#deps.max || this.#isAbandoned || this.#isDraining) return;
+    await this.#shelveInboxes();
+    await this.#claimInOrder(await this.#countPicks());
+  }
+
+  async #claimInOrder(picks: PickCounts): Promise<void> {
+    const { turns, max, offered } = this.#deps;
     const fetcher = new BatchFetcher(this.#instance.taskQueues, turns, picks);
     while (this.claimed.length < max && !this.#isAbandoned && !this.#isDraining) {
       let fetched: Fetched[];
@@ -177,20 +185,40 @@ export class HttpPoll implements QueueWaiter {
         for (const one of fetched) if (!('kind' in one)) one.requeue();
         return;
       }
-      const empty = await this.#claimer.claimAll(fetched, this.#available(picks.capabilities));
+      const empty = await this.#claimer.claimAll(fetched, this.#available(offered));
       for (const one of empty) fetcher.wasEmpty(one);
     }
   }
 
-  /** Each listed task also has a message, or gets one, so a failure only changes the order. */
+  /** An inbox has all classes, so its tasks move to the agent's list, which orders them. */
+  async #shelveInboxes(): Promise<void> {
+    const { holder, sources } = this.#deps;
+    const claimer = { holder, isOver: () => this.#state !== 'running' };
+    for (const { queue } of sources.filter(({ capability }) => capability === undefined)) {
+      // The first message shows how many follow. Those that arrive later are left to the next poll.
+      let left: number | undefined;
+      while (left !== 0 && !this.#isAbandoned) {
+        const count = Math.min(left ?? 1, SHELVE_BATCH);
+        const { deliveries, remaining } = await this.#instance.taskQueues.take(queue, count, left).catch((error) => {
+          // A queue without a leader must not keep the agent from the others.
+          if (propertyOf(propertyOf(error, 'details'), 'queue') === undefined) throw error;
+          this.#report('claim', error);
+          return { deliveries: [], remaining: 0 };
+        });
+        await Promise.all(deliveries.map((delivery) => shelveTask(this.#instance, delivery, claimer)));
+        left = Math.min(remaining, (left ?? Infinity) - count);
+      }
+    }
+  }
+
+  /** After a failure the queues are still read, and the lists are counted again soon. */
   #countPicks(): Promise<PickCounts> {
     const { holder, offered } = this.#deps;
-    return this.#instance.ports.tasks
-      .countPicks({ agent: agentOf(holder), holder, capabilities: this.#available(offered) })
-      .catch((error) => {
-        this.#report('claim', error);
-        return NO_PICKS;
-      });
+    const scope = { agent: agentOf(holder), holder, capabilities: this.#available(offered) };
+    return countPicks(this.#instance, scope).catch((error) => {
+      this.#report('claim', error);
+      return NO_PICKS;
+    });
   }
 
   #available(capabilities: readonly string[]): string[] {
@@ -206,27 +234,54 @@ export class HttpPoll implements QueueWaiter {
       () => this.#cancelProbe(),
     );
     if (this.#state !== 'running') return;
-    if (this.#deps.watchesPicks && !this.#isDraining) cleanUps.push(this.#watchPicks());
     const ended = new Promise<void>((resolve) => {
       this.#onEnd = resolve;
     });
     this.#onBreakerChange();
+    if (!this.#isDraining) await this.#watchPicks(cleanUps);
     await ended;
     await this.#claiming;
   }
 
-  /** Ends the wait once a task is in the agent's pick lists. */
-  #watchPicks(): Cancel {
-    const { clock } = this.#instance.ports;
-    const check = async (): Promise<void> => {
-      const { started, addressed } = await this.#countPicks();
-      if (this.#state !== 'running') return;
-      this.#hasPicks = [...started, ...addressed].some((count) => count > 0);
-      if (this.#hasPicks) this.#end();
-      else cancel = clock.after(WATCH_PICKS_MS, () => void check());
+  /** Counts the pick lists whenever the store sends a notice, and regularly in case one is lost. */
+  async #watchPicks(cleanUps: Cancel[]): Promise<void> {
+    const { ports, emitter } = this.#instance;
+    const { holder, isReplica } = this.#deps;
+    const recount = async (): Promise<void> => this.#recount();
+    const options = { clock: ports.clock, emitter, everyMs: RECOUNT_MS };
+    const poll = repeat('picks', recount, options);
+    cleanUps.push(() => void poll.stop());
+    try {
+      for (const name of isReplica ? [holder, OVER_HTTP + agentOf(holder)] : [holder])
+        cleanUps.push(await ports.tasks.onNotice(name, ({ kind }) => kind === 'picks' && this.#recount()));
+    } catch (error) {
+      this.#report('claim', error);
+    }
+    void poll.start();
+  }
+
+  /** One claim runs at a time, so a notice waits for the one in progress. */
+  #recount(): void {
+    this.#mayHavePicks = this.#state === 'running';
+    if (!this.#mayHavePicks || this.#claiming !== undefined) return;
+    this.#mayHavePicks = false;
+    const pick = async (): Promise<void> => {
+      const picks = await this.#countPicks();
+      if (picks === NO_PICKS || this.#state !== 'running') return;
+      await this.#claimInOrder(picks).catch((error) => this.#report('claim', error));
+      this.#hasPicked = this.claimed.length > 0;
     };
-    let cancel = clock.after(WATCH_PICKS_MS, () => void check());
-    return () => cancel();
+    void this.#track(pick()).then(() => this.#deps.consumers.distributePending());
+  }
+
+  #track(claiming: Promise<void>): Promise<void> {
+    this.#claiming = claiming.then(() => {
+      this.#claiming = undefined;
+      // End immediately, so that no further message is passed to this poll.
+      if (this.claimed.length > 0) this.#end();
+      else if (this.#mayHavePicks) this.#recount();
+    });
+    return this.#claiming;
   }
 
   /** By capability whose breaker for this agent is open: the ms until it allows a probe. */
@@ -296,20 +351,13 @@ export class HttpPoll implements QueueWaiter {
   }
 
   handle(delivery: Delivery): Promise<void> {
-    this.#claiming = this.#claimer.claim(delivery).then(() => {
-      this.#claiming = undefined;
-      // End immediately, so that no further message is passed to this poll.
-      if (this.claimed.length > 0) this.#end();
-    });
-    return this.#claiming;
+    return this.#track(this.#claimer.claim(delivery));
   }
 
   #onRegistryChange(change: RegistryChange): void {
     const { agentId, holder, release, offered: capabilities } = this.#deps;
     if (release !== undefined && affectsStanding(change, { release, capabilities, superseded: this.#superseded }))
       void this.#checkStanding();
-    // The process that has the agent's id decides which inboxes a replica reads.
-    if (this.#deps.isReplica && change.kind === 'joined' && change.agent.agent_id === agentOf(holder)) this.#end();
     if (change.kind === 'draining' && change.agent_id === agentId) this.#end();
     if (change.kind === 'left' && change.instance === holder) this.#end('lost');
   }

@@ -13,19 +13,6 @@ import type { AgentStore } from '../../core/registry/store.js';
 
 const MAX_ID_LENGTH = 63;
 
-/** What decides whether a task may start on a process. */
-const traits = ({ release, tags = [], capabilities }: AgentRecord): string =>
-  JSON.stringify([release, tags.toSorted(), capabilities.map((one) => [one.name, one.workflow_versions]).sort()]);
-
-/**
- * Whether a replica may read the inbox of its agent's id. That inbox also gets the tasks that are routed to the process
- * listed under the id, so the replica must be able to run all of them.
- */
-export async function sharesInbox(agents: AgentStore, replica: AgentRecord): Promise<boolean> {
-  const first = await agents.find(agentOf(replica.instance));
-  return first === undefined || traits(first) === traits(replica);
-}
-
 export class Replicas {
   readonly #agents: AgentStore;
   readonly #leaseMs: number;

@@ -74,7 +74,7 @@ export class SharedConsumers {
   }
 
   /** Call when a waiter is no longer busy. */
-  #distributePending(): void {
+  distributePending(): void {
     for (const shared of [...this.#pending]) this.#distribute(shared);
   }
 
@@ -86,7 +86,7 @@ export class SharedConsumers {
     while (shared.pending.length > 0) {
       const free = [...shared.waiters].find((waiter) => !waiter.busy);
       if (free === undefined) break;
-      void free.handle(shared.pending.shift()!).then(() => this.#distributePending());
+      void free.handle(shared.pending.shift()!).then(() => this.distributePending());
     }
     if (shared.pending.length > 0) this.#pending.add(shared);
     else this.#pending.delete(shared);

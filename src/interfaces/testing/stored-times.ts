@@ -81,12 +81,3 @@ export function extendLocks(data: StoredData, ms: number): void {
     server.execute(['ZADD', keys.lockEnds, String(score + ms), ticket]);
   }
 }
-
-/** A retry waits in a chain of delay queues, and a skip ends only the current link. The store's backstop takes over. */
-export function releaseDueRetries(data: StoredData): void {
-  const { keys, server } = data;
-  for (const { member: id } of data.entries(keys.timers)) {
-    const dueAt = data.task(id).due_at;
-    if (dueAt !== undefined && dueAt <= server.clock.now()) server.execute(['ZADD', keys.timers, String(dueAt), id]);
-  }
-}

@@ -4,7 +4,7 @@ import { MemoryBroker } from '../../../src/base/bus/memory/broker.js';
 import type { Bus } from '../../../src/base/bus/port.js';
 import { baseTopology, exchangeName, inboxQueue, inboxTopology, rescueQueue } from '../../../src/base/bus/topology.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
-import { emptyInbox } from '../../../src/core/queue/attempt/left-inboxes.js';
+import { emptyInbox } from '../../../src/core/queue/deliver/copy.js';
 import { eventually } from '../../support/eventually.js';
 import { world } from '../../support/world.js';
 

@@ -72,7 +72,7 @@ export async function answerStart(
   const packed = unpack(delivery.message)?.map(({ messageId }) => messageId!);
   if (packed !== undefined) {
     // From the store, because an agent must not make a manager publish what it likes.
-    await Promise.all(packed.map((id) => instance.dispatcher.replaceMessage(id)));
+    await Promise.all(packed.map((id) => instance.ports.tasks.messageGone(id)));
     return { status: 'stale', task_id: packed[0]! };
   }
   const claimer = claimerOf(instance, agent, sent.nonce);
@@ -82,7 +82,7 @@ export async function answerStart(
   if (report.lost) return undefined;
   if (task === undefined) return answerDropped(instance, delivery);
   if (delivery.settled === 'requeue') {
-    await instance.dispatcher.replaceMessage(task.id);
+    await instance.ports.tasks.messageGone(task.id);
     // The agent keeps consuming. While it waits for this response, other agents can take the message.
     await sleep(instance.ports.clock, RETRY_DELAY_MS);
   }

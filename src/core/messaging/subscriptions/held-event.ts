@@ -13,7 +13,7 @@ import { type ErrorRecord, errorRecord } from '../../../base/errors/record.js';
 import { decompressed } from '../../../base/json/body.js';
 import { isoTime } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
-import { copyOf } from '../../queue/attempt/left-inboxes.js';
+import { copyOf } from '../../queue/deliver/copy.js';
 import { deadEventMessage, historyIn, shortHistory } from '../../queue/dead-letters/message.js';
 import type { PastAttempt } from '../../tasks/contract.js';
 import { unhandledEvent } from './handler.js';

@@ -79,7 +79,14 @@ local function started(id, task)
   return true
 end
 
+-- Whether a ready task of the same group has waited longer.
+local function has_older(task)
+  write_starts()
+  return redis.call('ZCOUNT', KEY.backlogGroup(group_of(task)), '-inf', '(' .. task.ready_at) > 0
+end
+
 return {
+  has_older = has_older,
   enter = enter,
   update = update,
   write_starts = write_starts,

@@ -3,7 +3,7 @@
 // Invariant: each waiting task is in exactly one group, which follows from its stored record alone. Why a group waits is
 // derived when it is read, so a pause or a deployment rewrites nothing. Dispatch never reads the index.
 import type { PriorityClass } from '../../../base/priority.js';
-import { chosenRelease, type Needs, readRoute } from '../routing/names.js';
+import { chosenRelease, type Needs, readRoute } from '../../queue/routing/names.js';
 
 /**
  * withheld: ready, but without a message because of a pause, a breaker or a suspected crash. limited: at a limit or a

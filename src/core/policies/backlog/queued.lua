@@ -19,8 +19,8 @@ local unassigned_starts = {}
 local function count_started(route, class, count)
   local capability, _, _, _, _, agent = decode_route(route)
   local list, band = KEY.pickList(route), pick_band(class, true)
-  if redis.call('EXISTS', list) == 0 then list = KEY.pickList(agent == '' and capability or '@' .. agent) end
-  local left = unassigned_starts[list .. class] or redis.call('ZCOUNT', list, digits(band), digits(band + now))
+  if redis.call('EXISTS', list) == 0 then list = KEY.pickList(agent == '' and capability or own_list(agent)) end
+  local left = unassigned_starts[list .. class] or redis.call('ZCOUNT', list, band_range(band))
   local started = math.min(count, left)
   unassigned_starts[list .. class] = left - started
   if started == 0 then return 0, 0 end

@@ -8,7 +8,7 @@ import { refusedAnswer } from '../../queue/submit/answers.js';
 import { subjectsOf } from '../../queue/submit/arguments.js';
 import type { TaskConnection } from '../../queue/task/connection.js';
 import { releaseOfBreaker } from '../breakers/rules.js';
-import { chosenRelease } from '../routing/names.js';
+import { chosenRelease } from '../../queue/routing/names.js';
 import { type Cap, subjectOf } from './caps.js';
 import { type Backlog, joinGroups, MAX_GROUPS, type QueuedTasks, readGroup, tasksIn } from './groups.js';
 import type { BacklogStore } from './store.js';

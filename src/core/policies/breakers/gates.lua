@@ -2,7 +2,7 @@
 -- of a tenant ('tenant:deploy:acme'). A release has its own breakers ('capability:deploy/v2').
 -- Suspects wait at a gate of their own (suspects.lua). A lazy module.
 --
--- A task behind a closed gate is withheld. It stays ready, but has no message and holds no lock or limit capacity.
+-- A task behind a closed gate is withheld. It stays ready, but has no message or list entry, and holds no lock or limit capacity.
 -- It is listed under the gate, and goes through make_ready again when the gate opens.
 --
 -- A breaker whose probe is due is a limit of one: its ticket names the one task that may be published, and then run.
@@ -17,8 +17,6 @@ local GATE_CHECK_MS = 5000
 local TICKET_CHECK_MS = 1000
 -- The agent that a probe is addressed to may be absent, so another task is published after this time.
 local ADDRESSED_MS = 5000
--- The ready index is only a fallback for a withheld task, so its check is deferred (rules/outbox.ts).
-local RECHECK_MS = 600000
 -- How many tasks of each class are considered as the probe.
 local MAX_CANDIDATES = 2500
 local GATE_BATCH_SIZE = 50
@@ -53,6 +51,17 @@ local function closed(gate)
 end
 
 local function is_blocking(breaker) return closed(breaker) and now < closed(breaker).probe_at end
+
+-- Whether the agent's own breaker is open. A replica shares those of its agent, unless it is on another release.
+local function blocks_agent(instance, capability)
+  local name = lazy.agents.name_of(instance)
+  local owner = http_agent_of(instance) or name
+  if owner ~= name and has_releases() then
+    local is_alike = lazy.routes.traits_of(instance).release == (lazy.routes.release_at(capability, owner) or false)
+    owner = is_alike and owner or name
+  end
+  return owner and is_blocking(capability .. '@' .. owner)
+end
 
 local function check_later(gate) redis.call('ZADD', KEY.gates, 'NX', digits(now + GATE_CHECK_MS), gate) end
 local function check_now(gate) redis.call('ZADD', KEY.gates, 'XX', NOW, gate) end
@@ -133,7 +142,7 @@ local function give_up_holdings(id, task, earlier)
   if not task.limit and has_outdated_limits(task) then lazy.limits.apply_declared(id, task) end
   if task.limit then lazy.limits.give_up(id, task, earlier) end
   if task.locks then lazy.task_locks.end_attempt(id, task) end
-  release_reservation(id, task)
+  if task.listed_in then unlist(id, task) end
 end
 
 -- A running ancestor of the same capability may be a probe that waits for this task, which should be the next probe.
@@ -155,7 +164,8 @@ local function withhold(id, task, gate)
   give_up_holdings(id, task, earlier)
   task.state, task.withheld_by = 'ready', gate
   store_waiting(id, 'ready', TASK.withheld_by, gate, TASK.ready_at, task.ready_at)
-  redis.call('ZADD', KEY.ready(task.priority), digits(now + RECHECK_MS + DEFERRED_MS), id)
+  -- The ready index is only a fallback for a withheld task, so its check is deferred (rules/outbox.ts).
+  redis.call('ZADD', KEY.ready(task.priority), digits(now + READY_CHECK_MS + DEFERRED_MS), id)
   -- The last three digits keep the order of tasks that became ready in the same millisecond.
   redis.call('ZADD', list, 'NX', digits(first + earlier), encode_task_entry(id, party_of(task)))
   local at = math.max(now, math.min(closed(gate) and closed(gate).probe_at or now, now + GATE_CHECK_MS))
@@ -252,7 +262,7 @@ local function release_suspects(budget, ready)
     if budget <= 0 then return budget end
     local id, task = waiting.id, waiting.task
     local needs = table.concat({
-      task.state and policies.route(id, task) or task.capability or '',
+      task.state and waiting_route(id, task) or task.capability or '',
       task.assigned_to or '',
       task.parent or '',
       task.lost_attempts or '',
@@ -340,6 +350,7 @@ return {
   withhold = withhold,
   forget = forget,
   is_blocking = is_blocking,
+  blocks_agent = blocks_agent,
   check_later = check_later,
   check_now = check_now,
   release_due = release_due,

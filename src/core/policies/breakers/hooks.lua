@@ -9,15 +9,20 @@ function hooks.wait(id, task, unsaved)
 end
 
 function hooks.publishing(id, task, agent)
-  if has_gates() and not lazy.gates.publish(id, task) then return true end
-end
-
-function hooks.relayed(id, task)
   if task.withheld_by then
     lazy.gates.withhold(id, task, task.withheld_by)
     return true
   end
   if has_gates() and not lazy.gates.publish(id, task) then return true end
+end
+
+-- An agent applies its breaker to messages itself: it stops consuming, whereas a refused message would return.
+--
+-- A breaker counts each task once. So in an outage the retries of a failing agent do not go ahead of older tasks, or the
+-- first tasks would use up their attempts before enough others have failed to open it.
+function hooks.refused(instance, route, task, via)
+  if task and via ~= 'message' and has_gates() and lazy.gates.blocks_agent(instance, task.capability) then return 'breaker' end
+  if via == 'failing' and task.attempt and lazy.backlog.has_older(task) then return 'older' end
 end
 
 function hooks.obstacle(id, task, instance)

@@ -1,7 +1,6 @@
 // The capabilities whose latest two attempts on an agent have failed, as far as this process knows.
 //
-// Their retries are not picked ahead of new work. A breaker counts each task once, so in an outage the first tasks
-// would otherwise use up their attempts before enough others have failed to open it.
+// Their retries are not picked ahead of older tasks: see hooks.lua.
 import type { Clock } from '../../../base/time/clock.js';
 import type { AgentCapability } from './capability.js';
 import type { ProbeResult } from './redis-store.js';

@@ -40,6 +40,9 @@ end
 function hooks.obstacle(id, task, instance)
   if task.declared ~= declaration_of(task.capability, task.tenant) then return 'outdated' end
   if task.limit and not lazy.limits.has_room(id, task) then return 'limit' end
+  -- The agent could not tell from the message that the task holds slots of limits while it waits there.
+  if task.declared and not instance then return 'declared' end
+  if task.limit then needs_slot[task] = true end
 end
 
 function hooks.obstructed(id, task, holder, obstacle)
@@ -83,10 +86,6 @@ function hooks.attempt_ended(id, task, settlement, has_run)
     if settlement.verdict == 'suspend' then redis.call('HSET', KEY.task(id), TASK.resumes, 1) end
     if settlement.verdict == 'lose' then redis.call('HSET', KEY.task(id), TASK.rescued_at, NOW) end
   end
-end
-
-function hooks.needs_timer(id, task)
-  if task.limit then return true end
 end
 
 function hooks.grace(id, task, phase, ms)

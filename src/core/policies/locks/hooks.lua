@@ -16,7 +16,7 @@ function hooks.wait(id, task, unsaved)
 end
 
 function hooks.obstacle(id, task, instance)
-  if task.locks and not lazy.task_locks.has_all(id, task.locks) then return 'locks' end
+  if task.locks and not (instance and lazy.task_locks.has_all(id, task.locks)) then return 'locks' end
   if task.locks and keeps_token[task] and not lazy.task_locks.holds_under(id, task.locks, task.token) then
     return 'replay'
   end
@@ -45,10 +45,6 @@ function hooks.attempt_ended(id, task, settlement, has_run)
   if task.locks or task.owns_tickets then
     lazy.task_locks.end_attempt(id, task, settlement.keeps_locks, settlement.cached)
   end
-end
-
-function hooks.needs_timer(id, task)
-  if task.locks then return true end
 end
 
 -- A handler waits for a lock as the target '#lock:<ticket>'.

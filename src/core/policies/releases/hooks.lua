@@ -1,7 +1,24 @@
--- Attaches releases to the task scripts: it pins tasks, and records where they have run (pins.lua).
+-- Attaches releases to the task scripts: it pins tasks and records where they have run (pins.lua), and decides which
+-- agents fit them (routes.lua).
 
 -- @include core/policies/restrictions
+-- @lazy routes
 -- @lazy pins
+
+-- Whether a route names a release or a version.
+local function names_release(route) return is_route(route) and not string.find(route, '^[^;]*;;;') end
+
+function hooks.route(id, task)
+  if task.version or task.release or has_releases() then
+    local needs = lazy.pins.needs_of(id, task)
+    return needs.route, lazy.routes.is_shared(needs)
+  end
+end
+
+function hooks.refused(instance, route, task, via)
+  local may_matter = route and (has_releases() or names_release(route))
+  if may_matter and not lazy.routes.fits(instance, lazy.routes.needs_of_route(route)) then return 'unfit' end
+end
 
 function hooks.accepted(id, task)
   if task.release or has_releases() then lazy.pins.inherit(id, task) end

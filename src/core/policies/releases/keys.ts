@@ -1,4 +1,4 @@
-// Redis keys of releases and routes. They are named like `waiters`, so that existing Redis users may access them.
+// Redis keys of releases. They are named like `waiters`, so that existing Redis users may access them.
 import { flag, text } from '../../../base/redis/fields.js';
 import { key } from '../../../base/redis/keys.js';
 
@@ -16,17 +16,9 @@ export const releaseKeys = {
     (release: string) => `waiters:#runs:${release}`,
     'set per release; "<run id> <capability>" of the unfinished runs that have chosen it',
   ),
-  traits: key(
-    'waiters:#traits',
-    'hash; instance -> "<release> <workflow versions> <tags>" of an agent that has any; until the instance is removed',
-  ),
   kinds: key(
     (capability: string) => `waiters:#kinds:${capability}`,
     'zset per capability; "<release> <workflow versions> <tags> <instance>" of each agent that offers it, all with score 0',
-  ),
-  routes: key(
-    'waiters:#routes',
-    'zset; route -> ms when a manager dispatches the first task of its pick list; routes whose tasks wait for a fitting agent',
   ),
 };
 

@@ -2,7 +2,7 @@
 import { loadScript, type Reply } from '../../../base/redis/script.js';
 import { readyTasks } from '../../queue/task/answers.js';
 import type { TaskConnection } from '../../queue/task/connection.js';
-import { writeVersion } from '../routing/names.js';
+import { writeVersion } from './traits.js';
 import type { PinStore, RepinAnswer } from './pin-store.js';
 
 const FOLDER = 'core/policies/releases';

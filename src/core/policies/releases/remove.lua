@@ -5,7 +5,7 @@
 -- Reply: 1 | 0
 
 -- @include core/registry/common
--- @include core/policies/routing/traits
+-- @include core/policies/releases/traits
 
 local name = ARGV[3]
 if redis.call('EXISTS', KEY.pinned(name)) == 1 then return 0 end

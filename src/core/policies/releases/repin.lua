@@ -33,7 +33,6 @@ else
     redis.call('ZREM', KEY.ready(task.priority), id)
     make_ready(id, ready, task)
   elseif task.state == 'ready' and not task.withheld_by then
-    release_reservation(id, task)
     place_ready(id, task, ready)
   end
 end

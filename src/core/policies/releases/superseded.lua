@@ -4,7 +4,7 @@
 -- Reply: those capabilities
 
 -- @include core/registry/common
--- @lazy core/policies/routing/routes
+-- @lazy core/policies/releases/routes
 
 local instance = ARGV[3]
 local found = {}

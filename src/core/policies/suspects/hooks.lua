@@ -22,9 +22,11 @@ function hooks.publishing(id, task, agent)
   end
 end
 
+-- A suspect has its agent already, so it is not assigned. Nor does its cached code continue.
 function hooks.obstacle(id, task, instance)
-  if task.lost_alone and keeps_token[task] and is_suspect(task) then return 'replay' end
-  if task.lost_alone and instance and not lazy.suspects.may_start(id, task, instance) then return 'suspect' end
+  if task.lost_alone and is_suspect(task) then
+    if not instance or keeps_token[task] or not lazy.suspects.may_start(id, task, instance) then return 'suspect' end
+  end
 end
 
 function hooks.obstructed(id, task, holder, obstacle)

@@ -6,7 +6,7 @@
 -- that neither a long task nor a wait that the store cannot see blocks the others.
 --
 -- A suspect that finds no process is withheld at the gate SUSPECTS (gates.lua). Otherwise it gets a seat in one process,
--- and its message goes to that agent, so that no agent receives a suspect that it may not start.
+-- and waits in the list of that agent, so that no agent receives a suspect that it may not start.
 
 -- @include core/queue/task/common
 
@@ -93,7 +93,7 @@ local function agents_for(task)
   local count = task.assigned_to and MAX_OFFERS or MAX_COMPARED
   local query = task.capability .. ' ' .. count
   if not agents_by_query[query] then
-    agents_by_query[query] = lazy.agents.offering(task.capability, count)
+    agents_by_query[query] = { unpack(lazy.agents.offering(task.capability, count)) }
     table.sort(agents_by_query[query], function(a, b) return a.name < b.name end)
   end
   return agents_by_query[query]
@@ -124,7 +124,7 @@ end
 local function may_publish(id, task) return not is_suspect(task) or choose(id, task) ~= nil end
 
 -- Seats a suspect that is about to be published, or withholds it.
--- -> whether it may be published; and the agent to which its message goes, unless it takes its usual route
+-- -> whether it may be published; and the agent in whose list it waits, unless it takes its usual one
 local function invite(id, task)
   if not is_suspect(task) then return true end
   local agent = choose(id, task)
@@ -133,12 +133,12 @@ local function invite(id, task)
     return false
   end
   take_seat(id, task, agent.process, agent.instance)
-  -- A bus-only agent need not read its inbox.
+  -- A manager serves a bus-only agent from the usual list.
   return true, not task.assigned_to and not is_bus_only(agent.instance) and agent.name or nil
 end
 
 local function may_start(id, task, instance)
-  return not is_suspect(task) or has_room(process_of(instance), id, task, true)
+  return has_room(process_of(instance), id, task, true)
 end
 
 -- Call it for a suspect that starts.

@@ -10,12 +10,14 @@
 --   class: the priority in the message
 --   nonce: identifies the request of a bus-only agent that waits for this decision
 --   fingerprint: identifies a published message
---   queue: '<capability>.p<class>' if the message comes from a task queue
+--   queue: '<capability>.p<class>' if the message comes from a task queue | '@': the agent has no slot for the task of
+--     an inbox message, so the task moves to its list
 -- Reply, per claim:
 --   a grant, in the format of start.lua
 --   {"traced", a grant, the task's trace}: instead, for a claim with a fingerprint
---   {"held", instance that runs it, 1 if that instance is claiming with a second copy of the message | 0}
---   {"obsolete", state | "picked" | "unfit"}: the message is stale, or the task gets another
+--   {"held", instance that runs it, 1 if that instance is claiming with a second copy of the message | 2 if this is its
+--     first request for a task that was assigned to it | 0}
+--   {"obsolete", state | "picked" | "unfit" | "listed"}: the message is stale, or the task has moved to a list
 --   {"draining"}: the agent takes no new tasks, so the message must go to another
 --   {"unknown"}: also if the task does not have the fingerprint
 --   {"released", one of the above, {tasks that are now ready, because the batch made room}}: only the last claim
@@ -24,9 +26,7 @@
 -- @include core/queue/graph/cancellation/cancel-gate
 -- @include core/queue/deliver/old-messages
 -- @include start
-
--- Allowance for clock skew with the broker that delays messages: a retry may start this much early.
-local EARLY_MS = 50
+-- @include unasked
 
 -- After a bus-only agent starts a task, all tasks of that capability go through queues for this long. The agent would
 -- otherwise receive none.
@@ -62,31 +62,38 @@ end
 local batch = { held = {}, not_ready = {} }
 local ready = {}
 
--- A message can also start a task that is not stored as ready. Treats such a task as ready.
--- -> whether it is such a task
-local function make_claimable(id, task, redelivered, attempt, copy)
-  if is_abandoned(task, redelivered, attempt, copy) then
-    -- An earlier claim of this batch may have started that attempt.
-    write_index('SADD', batch.held)
-    write_index('ZREM', batch.not_ready)
-    redis.call('SREM', KEY.held(task.holder), id)
-    drop_timeout(id, task.timeout, task.deadline_at)
-    redis.call('HINCRBY', KEY.task(id), TASK.lost_attempts, 1)
-    add_to_history(
-      id,
-      task.attempt,
-      task.holder,
-      task.started_at,
-      '{"code":"AGENT_LOST","message":"It was delivered again: its agent gave it up without a report."}'
-    )
-  elseif task.state == 'retrying' and task.due_at and now + EARLY_MS >= tonumber(task.due_at) then
-    -- The broker returns a retry when it is due.
-    task.ready_at = digits(math.min(now, tonumber(task.due_at)))
-  else
-    return false
-  end
+-- Makes an abandoned task ready. -> whether it is one
+local function take_abandoned(id, task, redelivered, attempt, copy)
+  if not is_abandoned(task, redelivered, attempt, copy) then return false end
+  -- An earlier claim of this batch may have started that attempt.
+  write_index('SADD', batch.held)
+  write_index('ZREM', batch.not_ready)
+  redis.call('SREM', KEY.held(task.holder), id)
+  drop_timeout(id, task.timeout, task.deadline_at)
+  redis.call('HINCRBY', KEY.task(id), TASK.lost_attempts, 1)
+  add_to_history(
+    id,
+    task.attempt,
+    task.holder,
+    task.started_at,
+    '{"code":"AGENT_LOST","message":"It was delivered again: its agent gave it up without a report."}'
+  )
   task.state = 'ready'
   return true
+end
+
+-- The answer to a claim of a task that is running.
+local function answer_held(id, task, holder, attempt, copy, nonce)
+  local is_request = nonce ~= '' and task.holder == holder
+  if is_request and is_unasked(task) then
+    redis.call('HSET', KEY.task(id), TASK.began_with, task.token .. ' ' .. task.attempt .. ' ' .. nonce, TASK.started_at, NOW)
+    if task.timeout then set_timeout(id, task) end
+    return { 'held', holder, 2 }
+  end
+  local is_second = is_second_copy(task, holder, attempt, copy)
+  -- A repeated request is granted again. Its agent only starts now, so its heartbeats could not list the task.
+  if is_request and not is_second then redis.call('HSET', KEY.task(id), TASK.renewed_at, NOW) end
+  return { 'held', task.holder, is_second and 1 or 0 }
 end
 
 -- Whether a message predates a change of priority (set-priority.lua). The current message is a copy of the body.
@@ -130,9 +137,6 @@ local function write_deliveries()
   end
 end
 
--- Whether an instance takes no new tasks.
--- @hook is_draining(instance)
-
 local function claim(id, holder, redelivered, deaths, attempt, copy, class, nonce, fingerprint, queue)
   local task = read_task(id)
   -- A handoff changes the body, so that the published message no longer describes the task.
@@ -141,30 +145,35 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, nonc
   end
   if is_spare(id, task, attempt, deaths) then return { 'obsolete', 'picked' } end
   if not task.state then return { 'unknown' } end
-  if queue ~= '' then record_delivery(queue, task, copy) end
+  local is_shelved = queue == '@'
+  if queue ~= '' and not is_shelved then record_delivery(queue, task, copy) end
   -- The task was redriven or moved since, possibly with another payload, capability or agent.
   if deaths ~= '' and tonumber(deaths) ~= (tonumber(task.deaths) or 0) then return { 'obsolete', task.state } end
   if has_old_priority(id, task, class) then return { 'obsolete', task.state } end
   is_delivered[task] = true
   local is_own = task.state == 'running' and task.holder == holder
-  if not task.finished_at and not is_own and policies.is_draining(holder) then return { 'draining' } end
+  local may_start = not task.finished_at and not is_own and not is_shelved
+  if may_start and lazy.agents.unavailability(holder, 'message') then return { 'draining' } end
   -- The claim uses up the message.
   if task.queued_for then
     task.queued_for = nil
     redis.call('HDEL', KEY.task(id), TASK.queued_for)
   end
-  local has_timer = task.state == 'retrying' or task.state == 'scheduled'
+  if is_shelved and task.state == 'ready' then
+    if not task.listed_in then lazy.place_ready(id, task, {}, 'read') end
+    return { 'obsolete', 'listed' }
+  end
   local is_ready = task.state == 'ready'
-    or not is_late(task.deadline_at)
+    or task.state == 'running'
+      and not is_shelved
+      and not is_late(task.deadline_at)
       and not is_stopped(id, task)
-      and lazy.make_claimable(id, task, redelivered, attempt, copy)
+      and lazy.take_abandoned(id, task, redelivered, attempt, copy)
   local grant, obstacle
   -- The first grant proved that the caller may write this holder's set.
   if is_ready then
     grant, obstacle = start_or_wait(id, task, holder, ready, leased[holder] and batch)
   end
-  -- Only now, so that a claim that the caller's Redis user may not make leaves the timer.
-  if is_ready and has_timer then redis.call('ZREM', KEY.timers, id) end
   -- A bus-only agent starts from its request, not from a message, so no redelivery ends its attempt.
   if nonce ~= '' then
     attempt, copy = grant and string.match(grant, '^%d+') or '', nonce
@@ -172,12 +181,7 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, nonc
   if not grant then
     if obstacle == 'refused' then return { 'obsolete', 'unfit' } end
     if task.state ~= 'running' then return { 'obsolete', task.state } end
-    local is_second = lazy.is_second_copy(task, holder, attempt, copy)
-    -- A repeated request is granted again. Its agent only starts now, so its heartbeats could not list the task.
-    if nonce ~= '' and task.holder == holder and not is_second then
-      redis.call('HSET', KEY.task(id), TASK.renewed_at, NOW)
-    end
-    return { 'held', task.holder, is_second and 1 or 0 }
+    return lazy.answer_held(id, task, holder, attempt, copy, nonce)
   end
   if is_bus_only(holder) then
     redis.call('HSET', KEY.task(id), TASK.began_with, task.token .. ' ' .. attempt .. ' ' .. copy)

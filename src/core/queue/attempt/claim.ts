@@ -23,7 +23,7 @@ import { attemptFields } from '../task/events.js';
 import { placeOf } from '../task/lineage.js';
 import type { TaskLookup } from '../task/lookup.js';
 import { levelField } from '../task/rules/level.js';
-import type { Grant, SettleAnswer } from '../task/store-types.js';
+import type { AssignedTask, Grant } from '../task/store-types.js';
 import type { ClaimDeps } from './claim-deps.js';
 import type { ClaimedTask, TaskToClaim } from './claimed.js';
 import type { AttemptStore, ClaimAnswer, ClaimRequest } from './store.js';
@@ -37,6 +37,8 @@ export interface Claimer {
   readonly holder: string;
   /** Identifies the request of a bus-only agent, which repeats it if the response is lost. */
   readonly nonce?: number;
+  /** The claimer has no slot, and only moves the task of an inbox message to its pick list. */
+  readonly shelves?: boolean;
   /** The claimer has stopped. If Redis is unavailable, the delivery is then requeued instead of held for a retry. */
   readonly isOver: boolean;
   /**
@@ -49,16 +51,14 @@ export interface Claimer {
    */
   knows(id: string): boolean;
   /**
-   * Called if the task is already running, possibly in this claimer: the message is a duplicate or an early retry. Must
-   * eventually settle the delivery.
+   * Called if the task is already running, possibly in this claimer: the message is a duplicate. Must eventually
+   * settle the delivery.
    */
   onHeld(task: TaskToClaim, by: string, delivery: Delivery): void;
   /** Called if the store refuses the claim because the agent is draining. The delivery is requeued afterwards. */
   onDraining?(): Promise<void> | void;
   /** Called if the task needs another agent, perhaps of a newer release. The delivery is acknowledged afterwards. */
   onUnfit?(): Promise<void>;
-  /** Called if the attempt of the message was picked ahead of it. The delivery is acknowledged afterwards. */
-  onSpare?(delivery: Delivery): void;
 }
 
 /**
@@ -106,7 +106,7 @@ export async function claimTask(
   let task = read;
   /** An earlier claim got no response, so the store may have granted it. */
   let isAnswerLost = false;
-  const startsWhenStored = claimer.nonce === undefined && mayStartWhenStored(task, delivery.message);
+  const startsWhenStored = claimer.nonce === undefined && claimer.shelves !== true && mayStartWhenStored(task, delivery.message);
   /** Redis probably lacks the task. Otherwise a claim is cheaper, since it does not send the body. */
   let storesFirst = startsWhenStored && deps.arrivalOrder.isAheadOfManager;
   for (;;) {
@@ -141,6 +141,7 @@ export async function claimTask(
         nonce: claimer.nonce,
         fingerprint: task.fingerprint,
         queue: sharedQueueOf(deps.config.MUSTER_PREFIX, delivery.message.queue),
+        shelves: claimer.shelves,
       });
       if (answer.ready !== undefined) deps.taskCommands.release(answer.ready);
       switch (answer.outcome) {
@@ -150,7 +151,7 @@ export async function claimTask(
           // The store may have granted the task to this claimer in a response that never arrived. A bus-only agent
           // then repeats its request with the same nonce.
           const mayBeRepeat = claimer.nonce === undefined ? isAnswerLost : answer.second !== true;
-          const isOwnLostGrant = mayBeRepeat && answer.by === holder && !claimer.knows(id);
+          const isOwnLostGrant = mayBeRepeat && claimer.shelves !== true && answer.by === holder && !claimer.knows(id);
           if (!isOwnLostGrant) {
             claimer.onHeld(task, answer.by, delivery);
             return undefined;
@@ -163,7 +164,7 @@ export async function claimTask(
               traceparent: held.traceparent || traceparent,
               root,
               hops,
-              isRepeat: !isAnswerLost,
+              isRepeat: !isAnswerLost && answer.first !== true,
             };
           break;
         }
@@ -173,9 +174,8 @@ export async function claimTask(
           return undefined;
         case 'obsolete':
           // The message is stale. A task that must wait for its limits gets a new one.
-          if (answer.state === 'picked') claimer.onSpare?.(delivery);
-          else if (answer.state === 'unfit') await claimer.onUnfit?.();
-          else if (answer.state !== 'limited')
+          if (answer.state === 'unfit') await claimer.onUnfit?.();
+          else if (answer.state !== 'limited' && answer.state !== 'listed')
             deps.emitter.emit('task.duplicate', { task: id, capability: message.capability, state: answer.state });
           delivery.ack();
           return undefined;
@@ -309,10 +309,30 @@ function grantOf(task: Task, token: number): Grant {
   };
 }
 
-/** The task that the store granted to an agent when it settled the previous one. This task bypasses RabbitMQ. */
-export function nextGrantedTask({ task, grant }: NonNullable<SettleAnswer['next']>): ClaimedTask {
-  const { body, traceparent, root, hops } = task;
-  return { grant, message: JSON.parse(body) as TaskMessage, traceparent, root, hops };
+/** A task that the store has granted without a message. */
+export function assignedTask({ assigned, body, traceparent, root, hops }: AssignedTask): ClaimedTask {
+  return { grant: assigned.grant, message: JSON.parse(body) as TaskMessage, traceparent, root, hops };
+}
+
+/** Moves the task of an inbox message to its pick list, and settles the delivery. Never rejects. */
+export async function shelveTask(
+  deps: ClaimDeps,
+  delivery: Delivery,
+  { holder, isOver }: { readonly holder: string; readonly isOver: () => boolean },
+): Promise<void> {
+  const claimer: Claimer = {
+    holder,
+    shelves: true,
+    get isOver() {
+      return isOver();
+    },
+    ready: () => undefined,
+    knows: () => false,
+    // The lease of its holder protects the task.
+    onHeld: () => void delivery.ack(),
+  };
+  const task = await readTask(deps, delivery, claimer);
+  if (task !== undefined) await claimTask(deps, task, delivery, claimer);
 }
 
 /** Emits task.started. Capability and priority come from the task's message or record. */

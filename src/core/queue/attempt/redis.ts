@@ -6,9 +6,7 @@ import {
   type Building,
   type GrantReply,
   grant,
-  type ReadyReply,
   type Released,
-  readyTask,
   readyTasks,
   releasedTasks,
 } from '../task/answers.js';
@@ -38,7 +36,7 @@ export function redisAttempts({ redis, execute }: TaskConnection) {
     for (const claim of items) {
       const { id, holder, redelivered, deaths = '', attempt = '', copy = '', priority = '' } = claim;
       args.push(id, holder, redelivered ? 1 : 0, deaths, attempt, copy, priority);
-      args.push(claim.nonce ?? '', claim.fingerprint ?? '', claim.queue ?? '');
+      args.push(claim.nonce ?? '', claim.fingerprint ?? '', claim.shelves === true ? '@' : (claim.queue ?? ''));
     }
     const replies = (await execute(scripts.claim, args)) as Reply[];
     return replies.map((reply, i) => claimAnswer(items[i]!.id, reply));
@@ -102,8 +100,8 @@ function claimAnswer(id: string, reply: Reply): ClaimAnswer {
     case 'released':
       return { ...claimAnswer(id, rest[0]!), ready: readyTasks(rest[1]!) };
     case 'held': {
-      const [by, second] = rest as [string, number];
-      return { outcome, by, ...(second === 1 ? { second: true } : {}) };
+      const [by, request] = rest as [string, number];
+      return { outcome, by, ...(request === 1 && { second: true }), ...(request === 2 && { first: true }) };
     }
     case 'draining':
       return { outcome };
@@ -123,14 +121,10 @@ function cachedAnswer(id: string, reply: Reply): CachedAnswer {
 
 function settleAnswer(reply: Reply): SettleAnswer {
   if (reply === 'settled') return { outcome: 'settled', ready: [], ended: [], more: false };
-  const [outcome, ready, ended, more, next, delayed, late] = reply as [
-    ...[outcome: SettleAnswer['outcome'], ...Released],
-    ...[next: [ReadyReply, GrantReply] | 0, delayed: [task: ReadyReply, afterMs: number] | 0, late: number],
-  ];
+  const [outcome, ready, ended, more, retryInMs, late] = reply as [SettleAnswer['outcome'], ...Released, number, number];
   const answer: Building<SettleAnswer> = releasedTasks([ready, ended, more]);
   answer.outcome = outcome;
-  if (next !== 0) answer.next = { task: readyTask(next[0]), grant: grant(next[0][0], next[1]) };
   if (late === 1) answer.late = true;
-  if (delayed !== 0) answer.delayed = { task: readyTask(delayed[0]), afterMs: delayed[1] };
+  if (retryInMs >= 0) answer.retryInMs = retryInMs;
   return answer;
 }

@@ -28,7 +28,7 @@ export async function rescueAll(
     rescued += reclaimed.length;
     for (const task of reclaimed)
       emitter.emit('task.rescued', { task: task.id, capability: task.capability, agent: agentOf(instance), cause });
-    taskCommands.release(answer.rescued, { elsewhere: cause === 'lease_expired' });
+    taskCommands.release(answer.rescued);
     await taskCommands.dispatchReleased({ outcome: 'settled', ready: [], ended: answer.ended, more: false });
     more = answer.more;
   }

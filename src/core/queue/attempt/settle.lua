@@ -9,15 +9,13 @@
 --   output: JSON
 --   error: JSON
 --   details: JSON of the other fields of the verdict; see `verdictDetails` in settlement.ts. Also `span`
---   successors: capabilities for which the agent can start another task now: ',review,deploy,'
 --   unstarted: 1 if the attempt ended before its handler
 -- Reply, per settlement: "settled" if all other values are empty, or a list of
 --   "settled" | "stale": the token is not the latest | "unknown": there is no such task
 --   {tasks that are now ready}
 --   {dependents that ended}
 --   1 if more dependents must be released | 0
---   {ready task, grant}: granted directly to this agent | 0
---   {ready task, ms}: its message must be delayed in the broker for this long | 0
+--   ms until its retry is due | -1
 --   1 if the task is dead because its next attempt would miss its deadline | 0
 
 -- @include core/queue/task/prelude
@@ -27,16 +25,16 @@
 -- @include core/queue/graph/cancellation/cancel-gate
 -- @include start
 -- @include core/queue/deliver/assign-ready
+-- @lazy core/queue/routing/serve-lists
 -- @lazy verdicts
 
-local function decode_settlement(id, token, verdict, output, err, details, successors, unstarted)
+local function decode_settlement(id, token, verdict, output, err, details, unstarted)
   local settlement = {
     id = id,
     token = token,
     verdict = verdict,
     output = output,
     error = err,
-    successors = successors,
     is_unstarted = unstarted ~= '',
   }
   if details ~= '' then
@@ -47,39 +45,10 @@ local function decode_settlement(id, token, verdict, output, err, details, succe
   return settlement
 end
 
-local function encode_answer(outcome, changes)
-  local has_tasks = #changes.ready > 0 or #changes.ended > 0 or changes.successor or changes.delayed
-  if outcome == 'settled' and not has_tasks and changes.more == 0 and not changes.is_late then return outcome end
-  return {
-    outcome,
-    changes.ready,
-    changes.ended,
-    changes.more,
-    changes.successor and { changes.successor, changes.grant } or 0,
-    changes.delayed and { changes.delayed, changes.delay_ms } or 0,
-    changes.is_late and 1 or 0,
-  }
-end
-
-local function is_any_ready_before(class)
-  local keys = {}
-  for more_urgent = 0, class - 1 do
-    keys[#keys + 1] = KEY.ready(digits(more_urgent))
-  end
-  return #keys > 0 and redis.call('EXISTS', unpack(keys)) > 0
-end
-
--- Grants one released task directly to the settling agent, bypassing the broker, unless a more urgent task is ready.
--- Removes the task from `ready`. -> its description and the grant | nil
-local function take_next(ready, settlement, holder)
-  for n, described in ipairs(ready) do
-    local task = described.record
-    local is_shared = not described.is_routed and not described.address
-    if is_shared and is_listed_in(settlement.successors, task.capability, ',') then
-      local grant = not is_any_ready_before(tonumber(task.priority)) and try_start(described.id, task, holder)
-      return grant and table.remove(ready, n), grant
-    end
-  end
+local function encode_answer(changes)
+  local is_plain = #changes.ready == 0 and #changes.ended == 0 and changes.more == 0
+  if changes.outcome == 'settled' and is_plain and not changes.delay_ms and not changes.is_late then return 'settled' end
+  return { changes.outcome, changes.ready, changes.ended, changes.more, changes.delay_ms or -1, changes.is_late and 1 or 0 }
 end
 
 local function complete(settlement, task, changes)
@@ -97,7 +66,7 @@ local function complete(settlement, task, changes)
 end
 
 local budget = BUDGET
--- The tasks that are now ready, and by id those that were declined.
+-- The tasks that are now ready and may be assigned, and by id those that were declined.
 local released, declined = {}, {}
 
 -- -> the outcome
@@ -119,29 +88,35 @@ local function settle(settlement, changes)
   -- After each settlement, so that its agent can take the admitted task without a message.
   budget = policies.admit(budget, ready)
   resume_waiters(ready)
-  if #ready > 0 and settlement.successors ~= '' then
-    changes.successor, changes.grant = lazy.take_next(ready, settlement, task.holder)
-  end
   for n = 1, #ready do
-    released[#released + 1] = ready[n]
+    if not declined[ready[n].id] then released[#released + 1] = ready[n] end
   end
+  -- Its own agent needs no message for a dependent.
+  if ready[1] and verdict == 'complete' then ready[1].preferred = task.holder end
+  changes.holder = task.holder
   return 'settled'
 end
 
-local may_assign, answers = ARGV[4] == '1', {}
+local may_assign, settled = ARGV[4] == '1', {}
 collected_ends = { held = {}, retention = {} }
 write_after(function()
-  for i = 5, #ARGV, 8 do
-    local changes = { ready = {}, ended = {}, parents = {}, more = 0 }
-    answers[#answers + 1] = encode_answer(settle(decode_settlement(unpack(ARGV, i, i + 7)), changes), changes)
+  for i = 5, #ARGV, 7 do
+    local changes = { ready = {}, ended = {}, parents = {}, more = 0, outcome = nil, holder = nil }
+    changes.outcome = settle(decode_settlement(unpack(ARGV, i, i + 6)), changes)
+    settled[#settled + 1] = changes
   end
-end, function()
-  write_collected_ends()
-  flush_notices()
-end)
--- Assign last, after every settlement has freed its slot.
-for _, described in ipairs(released) do
-  if may_assign and not declined[described.id] then lazy.assign_task(described) end
+end, write_collected_ends)
+-- Only now, after every settlement has freed its slot.
+if may_assign and #released > 0 then lazy.assign_all(released) end
+local has_lists, is_served, answers = redis.call('EXISTS', KEY.routes) == 1, {}, {}
+for n, changes in ipairs(settled) do
+  local holder = changes.holder
+  if has_lists and holder and not is_served[holder] then
+    is_served[holder] = true
+    lazy.serve_lists.serve_agent(holder, changes.ready)
+  end
+  answers[n] = encode_answer(changes)
 end
 policies.flush()
+flush_notices()
 return answers

@@ -66,8 +66,6 @@ export interface EndedAttempt {
   readonly span?: string | undefined;
   /** The input matched its schema. Only agents with the SDK report it. */
   readonly hasCalledHandler?: boolean;
-  /** The capabilities for which the agent can start another task now. The store may grant it a released dependent. */
-  readonly takeNext?: () => readonly string[] | undefined;
   /** Whether newly ready dependents may be assigned to agents with free slots. */
   readonly assigns?: boolean;
   /** A manager is ending the attempt after its timeout. Losing the race to another manager does not emit task.stale. */
@@ -118,16 +116,7 @@ export async function settleAttempt(
   const isUnstarted = 'isUnstarted' in end ? end.isUnstarted : undefined;
   // Only a task of a run can have dependents.
   const span = isCompleted && id.includes('.') ? attempt.span : undefined;
-  let settlement: Settlement = {
-    id,
-    token,
-    holder,
-    verdict,
-    isUnstarted,
-    span,
-    assigns,
-    takeNext: isCompleted ? attempt.takeNext?.() : undefined,
-  };
+  let settlement: Settlement = { id, token, holder, verdict, isUnstarted, span, assigns };
   for (let tries = 1; ; tries++) {
     try {
       // First, so that no caller sees a result that a loss of Redis could take back.
@@ -144,8 +133,7 @@ export async function settleAttempt(
       if (!attempt.shouldRetry(tries)) throw error;
       await reportAndWait(clock, emitter, 'settle', error);
       if (!attempt.shouldRetry(tries)) throw error;
-      // The lost response may have granted a next task, so do not request another. intake/lost-claims.ts recovers
-      // the first.
+      // The lost response may have assigned tasks, which intake/lost-claims.ts recovers.
       settlement = { id, token, holder, verdict, isUnstarted, span };
     }
   }
@@ -207,8 +195,7 @@ async function recoverSettlement(
 }
 
 /** Whether dispatchReleased() has anything to do. After most settlements it has not. */
-export const hasReleased = ({ ready, ended, more, delayed }: SettleAnswer): boolean =>
-  ready.length > 0 || ended.length > 0 || more || delayed !== undefined;
+export const hasReleased = ({ ready, ended, more }: SettleAnswer): boolean => ready.length > 0 || ended.length > 0 || more;
 
 /** Dispatches the tasks that a settlement made ready. Never rejects: after a failure, managers finish the work. */
 export async function dispatchReleased(

@@ -1,12 +1,11 @@
 // Encodes a settlement for `decode_settlement` in settle.lua.
 
-import { ladderMs } from '../../../base/bus/delay-ladder.js';
 import type { Argument } from '../../../base/redis/script.js';
 import { HOLDING_CODES } from './rules/verdict.js';
 import type { Settlement, Verdict } from './store.js';
 
 /** The holder is omitted, because the token identifies the attempt. */
-export function addSettlement(args: Argument[], { id, token, verdict, takeNext, isUnstarted, span }: Settlement): void {
+export function addSettlement(args: Argument[], { id, token, verdict, isUnstarted, span }: Settlement): void {
   const details = span === undefined ? verdictDetails(verdict) : { ...verdictDetails(verdict), span };
   args.push(
     id,
@@ -15,7 +14,6 @@ export function addSettlement(args: Argument[], { id, token, verdict, takeNext, 
     verdict.do === 'complete' ? verdict.output : '',
     'error' in verdict ? JSON.stringify(verdict.error) : '',
     details === undefined ? '' : JSON.stringify(details),
-    takeNext?.length ? `,${takeNext.join(',')},` : '',
     isUnstarted ? 1 : '',
   );
 }
@@ -26,10 +24,10 @@ function verdictDetails(verdict: Verdict): object | undefined {
     case 'complete':
       return verdict.isBlob ? { is_blob: true } : undefined;
     case 'retry':
-      return { delay_ms: Math.round(ladderMs(verdict.afterMs)), max_attempts: verdict.maxAttempts };
+      return { delay_ms: Math.ceil(verdict.afterMs), max_attempts: verdict.maxAttempts };
     case 'put_off':
       return {
-        delay_ms: Math.round(ladderMs(verdict.afterMs)),
+        delay_ms: Math.ceil(verdict.afterMs),
         is_rate_limited: verdict.isRateLimited,
         is_held: HOLDING_CODES.includes(verdict.error.code) || undefined,
       };

@@ -5,10 +5,12 @@
 -- @include core/queue/task/common
 -- @include core/queue/graph/cancellation/cancel-gate
 
--- By record: the tasks that are claimed with their message.
-local is_delivered = {}
 -- By record: the cached workflows that continue under their token (resume-cached.lua).
 local keeps_token = {}
+-- By record: the tasks that are claimed with their message.
+local is_delivered = {}
+-- By record: the tasks that a policy keeps out of the buffer of a full agent.
+local needs_slot = {}
 
 -- An instance that claims a task needs a lease, because managers reclaim tasks when a lease expires. An instance without
 -- one was declared lost while paused, or is dead and its claim arrived late. It gets the already expired lease 1, so
@@ -18,20 +20,26 @@ local function require_lease(holder)
   leased[holder] = leased[holder] or redis.call('ZADD', KEY.instances, 'NX', '1', holder)
 end
 
--- What keeps a task from starting now. The hook must change nothing. `instance`: nil if no agent is chosen yet.
--- -> nil | 'refused' if another agent must take it, and whether that should be a free one | a name of the policy's own
+-- What keeps a task from starting now. The hook must store nothing. `instance`: nil for an assignment, which has no
+-- agent yet. -> a name of the policy's own | nil
 -- @hook obstacle(id, task, instance)
 
--- -> as the hook, or 'ended': a manager ends it soon
+-- -> as the hook | 'ended': a manager ends it soon | 'refused': another agent must take it
 local function obstacle_of(id, task, instance)
   if is_late(task.deadline_at) or task.state and is_stopped(id, task) then return 'ended' end
   if is_late(task.start_by) and lazy.can_expire(task) then return 'ended' end
+  if instance and lazy.agents.refusal(instance, id, task, is_delivered[task] and 'message' or 'request') then
+    return 'refused'
+  end
   return policies.obstacle(id, task, instance)
 end
 
--- Chooses an agent with a free slot, and adds the task to its running ones: in `held`, or in Redis if that is nil.
--- -> its instance | nil
--- @hook free_agent(id, task, held)
+-- Sets the timeout of an attempt that begins now.
+local function set_timeout(id, task)
+  local ends = now + tonumber(task.timeout)
+  if task.deadline_at and tonumber(task.deadline_at) < ends then ends = tonumber(task.deadline_at) end
+  redis.call('ZADD', KEY.deadlines, ends, id)
+end
 
 -- A task starts. A policy may raise `token`, set `unsaved` to more fields and values of the record, and append to `note`,
 -- which the agent gets with the grant.
@@ -40,7 +48,7 @@ end
 -- -> '<attempt> <token> <failed attempts> <max attempts> <ms spent ready> <deadline | 0>', then ' 1' if it has chunks,
 --   then '@' and its TASK.defaults if it has that, then the note of the policies, which starts with ';', then its
 --   mark if it is untrusted.
--- Parsed by `grant` in replies.ts. A string costs Redis and its client less than a list.
+-- Parsed by `grant` in task/answers.ts. A string costs Redis and its client less than a list.
 local function begin_attempt(id, task, holder, unsaved)
   local key = KEY.task(id)
   -- Time-based, so that tokens increase even if Redis lost its last second of writes.
@@ -72,13 +80,8 @@ local function begin_attempt(id, task, holder, unsaved)
     unpack(unsaved or {})
   )
   if task.listed_in then lazy.unlist(id, task) end
-  if task.reserved_agent then lazy.release_reservation(id, task) end
   if task.unique and lazy.releases_key_at_start(task) then lazy.release_unique(id, task.unique) end
-  if task.timeout then
-    local ends = now + tonumber(task.timeout)
-    if task.deadline_at and tonumber(task.deadline_at) < ends then ends = tonumber(task.deadline_at) end
-    redis.call('ZADD', KEY.deadlines, ends, id)
-  end
+  if task.timeout then lazy.set_timeout(id, task) end
   return attempt
     .. ' '
     .. task.token
@@ -100,12 +103,15 @@ end
 -- `instance`: the agent | nil: one with a free slot.
 -- `batch`: if given, index changes may be collected in its tables `held` and `not_ready`, which the caller must write.
 -- `unsaved`: for a task that is being submitted, the fields and values that its hash still needs.
+-- `preferred`: without `instance`, the agent that gets the task if it has a free slot.
 -- -> the grant and the agent's instance | nil and the result of obstacle_of, or 'agents' if no agent can take it
-local function try_start(id, task, instance, batch, unsaved)
-  local obstacle, is_diverted = obstacle_of(id, task, instance)
-  if obstacle then return nil, obstacle, is_diverted end
+local function try_start(id, task, instance, batch, unsaved, preferred)
+  local obstacle = obstacle_of(id, task, instance)
+  if obstacle then return nil, obstacle end
   if not instance then
-    instance = policies.free_agent(id, task, batch and batch.held)
+    -- In the buffer of an agent, a task could be lost a second time, or could start after its message has expired.
+    local may_buffer = not (needs_slot[task] or task.lost_attempts or task.start_by)
+    instance = lazy.free_agents.assign(id, task, batch and batch.held, may_buffer, preferred)
     if not instance then return nil, 'agents' end
   elseif batch then
     collect(batch.held, KEY.held(instance), id)
@@ -124,26 +130,27 @@ local function try_start(id, task, instance, batch, unsaved)
   return begin_attempt(id, task, instance, unsaved), instance
 end
 
--- For the policies: a ready task has lost its message, and waits until a policy makes it ready again.
+-- For the policies: a ready task has lost its message or entry, and waits until a policy makes it ready again.
 local function become_limited(id, task)
   task.state = 'limited'
   store_waiting(id, 'limited')
   redis.call('ZREM', KEY.ready(task.priority), id)
-  release_reservation(id, task)
+  if task.listed_in then unlist(id, task) end
 end
 
--- A task has met an obstacle, and its message is used up. The policy that has named the obstacle makes the task wait, or
+-- A task has met an obstacle, and any message is used up. The policy that has named the obstacle makes the task wait, or
 -- removes the obstacle and calls try_start. -> the grant | nil
 -- @hook obstructed(id, task, holder, obstacle)
 
--- Starts a ready task for an agent, or makes it wait for what it lacks. A task that this agent may not take is added to
--- `ready`. -> the grant | nil and the obstacle
+-- Starts a ready task for an agent, or makes it wait for what it lacks. A task that this agent may not take is listed,
+-- and added to `ready`. -> the grant | nil and the obstacle
 local function start_or_wait(id, task, holder, ready, batch)
-  local grant, obstacle, is_diverted = try_start(id, task, holder, batch)
-  if grant or obstacle == 'ended' then return grant end
-  if obstacle ~= 'refused' then return (lazy.policies.obstructed(id, task, holder, obstacle)) end
-  lazy.release_reservation(id, task)
-  -- Unless it is diverted, the task takes its usual queue or route, and may reach this agent again.
-  lazy.place_ready(id, task, ready, is_diverted)
+  local grant, obstacle = try_start(id, task, holder, batch)
+  if grant then return grant end
+  if obstacle == 'refused' then
+    lazy.place_ready(id, task, ready, is_delivered[task] and 'read')
+  elseif obstacle ~= 'ended' then
+    return (lazy.policies.obstructed(id, task, holder, obstacle))
+  end
   return nil, obstacle
 end

@@ -29,7 +29,7 @@ import { IdempotencyConflict } from '../task/errors.js';
 import type { ReadyTask } from '../task/store-types.js';
 import type { ClaimDeps } from './claim-deps.js';
 import type { TaskToClaim } from './claimed.js';
-import { copyOf } from './left-inboxes.js';
+import { copyOf } from '../deliver/copy.js';
 
 /** How long a refused task waits for a full Redis, or for a manager to waitlist it: one level of the delay ladder. */
 export const DEFERRED_MS = 3200;
@@ -111,7 +111,7 @@ export async function storeDelivery(
     const stored = await storeTask(deps, task, delivery.message, { claimer });
     if (stored?.ready?.assigned !== undefined) return stored;
     if (stored !== undefined) {
-      const needsNewMessage = await isReplaced(deps, task.message, delivery.message);
+      const needsNewMessage = isReplaced(deps, task.message, delivery.message);
       if (!needsNewMessage) return stored;
       if (stored.ready !== undefined) deps.dispatcher.dispatch([stored.ready]);
       else await announceDropped(deps, stored.task.id);
@@ -174,13 +174,11 @@ export function needsStoring(task: TaskMessage, message: IncomingMessage): boole
  * Whether the task must start from a message of Muster instead of the published one, which may have outdated parameters
  * or may have reached the wrong agent.
  */
-async function isReplaced({ config, ports }: ClaimDeps, task: TaskMessage, message: IncomingMessage): Promise<boolean> {
+function isReplaced({ config }: ClaimDeps, task: TaskMessage, message: IncomingMessage): boolean {
   if (message.appId === 'muster') return false;
   if (task.unique?.debounce_ms !== undefined) return true;
   if (addressOf(message) !== undefined || message.queue.startsWith(inboxQueue(config.MUSTER_PREFIX, ''))) return false;
-  if (task.assigned_to !== undefined || task.requires?.length) return true;
-  // Only a manager keeps looking for a free agent.
-  return task.route === 'least-connections' && (await ports.agents.managers()).length > 0;
+  return task.assigned_to !== undefined || Boolean(task.requires?.length) || task.route === 'least-connections';
 }
 
 /** Moves a malformed message to its dead-letter queue. Never rejects. */

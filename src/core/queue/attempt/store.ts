@@ -15,12 +15,12 @@ type ClaimOutcome =
   | ({ readonly outcome: 'granted'; readonly traceparent?: string } & Grant)
   /**
    * Instance `by` is running an attempt. `second`: the claimer is that instance, a bus-only agent that started the
-   * attempt from another copy of the message, or with another nonce.
+   * attempt from another copy of the message, or with another nonce. `first`: it asks for an assigned task.
    */
-  | { readonly outcome: 'held'; readonly by: string; readonly second?: true }
+  | { readonly outcome: 'held'; readonly by: string; readonly second?: true; readonly first?: true }
   /**
-   * The task has finished or is not ready, so the message is stale and can be dropped. `state` is 'picked' if its
-   * attempt started from a pick list, and 'unfit' if it needs another agent, for which it gets a new message.
+   * The task has finished or is not ready, so the message is stale and can be dropped. `state` is 'listed' or
+   * 'unfit' if the task now waits in a pick list: as requested, or because it needs another agent.
    */
   | { readonly outcome: 'obsolete'; readonly state: string }
   /** The claimer takes no new tasks, so the message must go to another agent. */
@@ -48,6 +48,8 @@ export interface ClaimRequest {
   readonly fingerprint?: string | undefined;
   /** '<capability>.p<class>' if the message comes from a task queue, whose progress the store then records. */
   readonly queue?: string | undefined;
+  /** The agent has no slot for this message of its inbox. The task does not start, and moves to its pick list. */
+  readonly shelves?: boolean | undefined;
 }
 
 export interface TargetChanges {
@@ -78,10 +80,7 @@ export interface Heartbeat {
   readonly leaseMs: number;
 }
 
-/**
- * What happens to a task after an attempt, decided by rules/verdict.ts. The store rounds `afterMs` to a delay that the
- * queues in base/bus/delay-ladder.ts can produce.
- */
+/** What happens to a task after an attempt, decided by rules/verdict.ts. */
 export type Verdict =
   /** With `isBlob`, `output` is the JSON of a reference, and the outcome has it as `output_blob`. */
   | { readonly do: 'complete'; readonly output: string; readonly isBlob?: true }
@@ -134,8 +133,6 @@ export interface Settlement {
   readonly span?: string | undefined;
   /** The handler did not start. Unless the task is suspended, its limits get their tokens back. */
   readonly isUnstarted?: true | undefined;
-  /** The capabilities for which the holder can start another task now. The store may grant it a released dependent. */
-  readonly takeNext?: readonly string[];
   /** Whether newly ready dependents may be assigned to agents with free slots. */
   readonly assigns?: boolean;
 }
@@ -197,7 +194,7 @@ export interface AttemptStore {
     readonly rescued: readonly ReadyTask[];
     readonly ended: SettleAnswer['ended'];
     readonly more: boolean;
-    /** Reclaimed tasks that wait for a process without another suspect. */
+    /** Reclaimed tasks that a policy withholds, such as those that wait for a process without another suspect. */
     readonly suspects?: readonly Pick<ReadyTask, 'id' | 'capability'>[];
   }>;
   /** What settling needs to know of a task, or undefined if it is not running. Concurrent calls share a round trip. */

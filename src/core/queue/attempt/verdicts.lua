@@ -1,41 +1,13 @@
 -- The verdicts on an attempt that has not completed: `verdicts[name](settlement, task, changes)`. A lazy module.
 --
 -- `settlement`: see decode_settlement in settle.lua.
--- `changes`: collects `ready` and `parents`. A verdict may also set `delayed`, `delay_ms` and `is_late`.
+-- `changes`: collects `ready` and `parents`. A verdict may also set `delay_ms` and `is_late`.
 
 -- @include core/queue/graph/finish-task
 -- @include core/queue/graph/cancellation/cancel-gate
 -- @include start
 -- @include end-attempt
 -- @lazy core/queue/waits/suspended
-
--- If the broker has not returned a retry this long after it was due, a manager makes the task ready.
-local BACKSTOP_MS = 2000
--- The longest delay that the broker supports (base/bus/delay-ladder.ts).
-local LADDER_TOP_MS = 26214300
-
--- Whether a policy must see the task when its retry is due, before it gets a message.
--- @hook needs_timer(id, task)
-
--- Schedules a task's next attempt. Its message waits in the broker and returns automatically. The task waits only in
--- `timers` if the delay is too long for the broker, or if a policy needs that.
--- Likewise after a bus-only agent, which would take a returning message even if a policy withholds its task.
--- -> its description, if its message must be delayed in the broker | nil
-local function delay(id, ms)
-  local key = KEY.task(id)
-  local due_at = now + ms
-  local task = read_task(id)
-  if ms > LADDER_TOP_MS or is_bus_only(task.holder) or policies.needs_timer(id, task) then
-    redis.call('HDEL', key, TASK.due_at)
-    redis.call('ZADD', KEY.timers, due_at, id)
-    store_waiting(id, 'retrying')
-    return nil
-  end
-  redis.call('ZADD', KEY.timers, due_at + BACKSTOP_MS, id)
-  store_waiting(id, 'retrying', TASK.due_at, due_at)
-  enlist(id, task, due_at, true)
-  return describe(id, task)
-end
 
 local function count_failure(settlement, task)
   local key = KEY.task(settlement.id)
@@ -74,13 +46,16 @@ function verdicts.put_off(settlement, task, changes)
   end_attempt(settlement, task, not settlement.is_unstarted)
   if settlement.is_rate_limited or settlement.is_held then allow_rerun(settlement) end
   if settlement.is_rate_limited then redis.call('HINCRBY', KEY.task(id), TASK.rate_limited, 1) end
-  redis.call('HSET', KEY.task(id), TASK.error, settlement.error)
-  changes.delayed, changes.delay_ms = delay(id, delay_ms), delay_ms
+  redis.call('ZADD', KEY.timers, digits(now + delay_ms), id)
+  store_waiting(id, 'retrying', TASK.error, settlement.error, TASK.due_at, digits(now + delay_ms))
+  changes.delay_ms = delay_ms
 end
 
 function verdicts.retry(settlement, task, changes)
   verdicts.put_off(settlement, task, changes)
-  if not changes.is_late then count_failure(settlement, task) end
+  if changes.is_late then return end
+  count_failure(settlement, task)
+  lazy.agents.record_failure(settlement.id, task)
 end
 
 function verdicts.suspend(settlement, task, changes)
@@ -109,6 +84,7 @@ function verdicts.decline(settlement, task, changes)
   end_attempt(settlement, task, false)
   allow_rerun(settlement)
   redis.call('HINCRBY', KEY.task(id), TASK.attempt, -1)
+  lazy.free_agents.use_queues(task.capability)
   make_ready(id, changes.ready)
 end
 

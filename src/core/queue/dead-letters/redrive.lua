@@ -210,4 +210,5 @@ if task.order_key then lazy.order.advance(ready) end
 -- Settle the dead letter atomically with the redrive. Otherwise a caller killed now would leave a dead letter that
 -- could be redriven again.
 redis.call('ZADD', KEY.redriven, 'NX', now, id .. ':' .. deaths .. '@' .. task.finished_at)
+flush_notices()
 return { 'redriven', ready }

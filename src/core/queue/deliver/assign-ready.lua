@@ -5,14 +5,27 @@
 -- RabbitMQ keeps assignment messages in memory, so larger bodies go through a queue.
 local MAX_BYTES = 65536
 
--- `described` is a result of describe(). On success, the agent's instance and the grant are appended to it.
--- -> whether the task was assigned
-local function assign_task(described)
-  local task = described.record
-  local keeps_key = releases_key_at_start(task)
-  local is_large = #described.body > MAX_BYTES
-  if task.assigned_to or task.least_connections or keeps_key or is_large then return false end
-  local grant, instance = try_start(described.id, task)
+local function assign_task(described, batch)
+  local id, task = described.id, described.record
+  if task.assigned_to or task.least_connections or releases_key_at_start(task) then return end
+  if (task.listed_in and redis.call('STRLEN', KEY.body(id)) or #described[5]) > MAX_BYTES then return end
+  local grant, instance = try_start(id, task, nil, batch, nil, described.preferred)
   if grant then add_assignment(described, instance, grant) end
-  return grant ~= nil
+end
+
+-- Call it when a script has made all its tasks ready. The most urgent ones get the free slots.
+-- `ready`: results of describe(). One with the field `preferred` goes to that instance if possible.
+local function assign_all(ready)
+  local batch = { held = {}, not_ready = {} }
+  write_after(function()
+    for class = 0, 3 do
+      for _, described in ipairs(ready) do
+        if described[3] == class then assign_task(described, batch) end
+      end
+      write_index('ZREM', batch.not_ready)
+    end
+  end, function()
+    write_index('SADD', batch.held)
+    write_index('ZREM', batch.not_ready)
+  end)
 end

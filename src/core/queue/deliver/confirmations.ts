@@ -33,7 +33,7 @@ export class Confirmations {
     this.#deps = deps;
   }
 
-  /** Records that the task's message is in its queue or in the delay ladder. Relays recheck it after `nextInMs`. */
+  /** Records that the task's message is in its queue. Relays recheck it after `nextInMs`. */
   add(confirmed: ConfirmedMessage, nextInMs = RECHECK_MS): void {
     this.#confirmed.set(confirmed.id, { confirmed, nextInMs });
     this.#timer ??= this.#deps.clock.after(FLUSH_MS, () => void this.flush());

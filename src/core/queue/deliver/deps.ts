@@ -3,7 +3,6 @@
 import type { Bus } from '../../../base/bus/port.js';
 import type { Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
-import type { AgentStore } from '../../registry/store.js';
 import type { QueueStore } from '../task/store.js';
 import type { ReadyTask } from '../task/store-types.js';
 import type { AssignedSender } from './assigned/sender.js';
@@ -11,7 +10,6 @@ import type { AssignedSender } from './assigned/sender.js';
 export interface DispatcherDeps {
   readonly bus: Bus;
   readonly tasks: QueueStore;
-  readonly agents: AgentStore;
   readonly clock: Clock;
   readonly prefix: string;
   /** Whether task messages carry CloudEvents binary-mode headers. */
@@ -23,10 +21,5 @@ export interface DispatcherDeps {
   readonly assigned: AssignedSender;
 }
 
-/**
- * checks: how many times the task was checked for a lost message before this copy (core/queue/deliver/rules/outbox.ts).
- * elsewhere: the task's agent is unresponsive but still connected, so the broker could redeliver the task to it. The
- * task is therefore sent to the inbox of a free agent, if there is one.
- * isLost: its earlier message is known to be gone.
- */
-export type Sending = ReadyTask & { readonly checks?: number; readonly elsewhere?: boolean; readonly isLost?: boolean };
+/** `checks`: how many times the task was checked for a lost message before this copy (rules/outbox.ts). */
+export type Sending = ReadyTask & { readonly checks?: number };

@@ -9,15 +9,14 @@
 --   id
 --   attempt: the attempt that it is for | '' any
 --   deaths: the task's number of deaths when it was published
---   kind: "new": just published | "waits": a retry delayed in the broker | "gone": a manager has removed it |
---     '': presumably still queued
+--   kind: "new": just published | '': presumably still queued
 --   checks: how many times a manager found the task unclaimed (rules/outbox.ts)
 -- Reply: 0
 
 -- @include core/queue/task/prelude
 
 local function read_to_confirm(key)
-  return HMGET(key, TASK.attempt, TASK.deaths, TASK.state, TASK.due_at, TASK.withheld_by, TASK.queued_for)
+  return HMGET(key, TASK.attempt, TASK.deaths, TASK.state, TASK.withheld_by, TASK.queued_for, TASK.listed_in)
 end
 
 local next_check = now + tonumber(ARGV[4]) + 0.5
@@ -31,14 +30,9 @@ end
 local function confirm(class, id, attempt, deaths, kind, checks)
   local key = KEY.task(id)
   local task = read_to_confirm(key)
-  -- The message that the task expects is not confirmed yet.
-  if attempt ~= '' and not waits_for(task, attempt, deaths) then return end
-  if kind == 'gone' then
-    redis.call('HDEL', key, TASK.queued_for)
-    redis.call('ZADD', KEY.ready(class), 'XX', NOW, id)
-  elseif kind == 'waits' then
-    if task.state == 'retrying' and task.due_at then redis.call('HSET', key, TASK.confirmed_due_at, task.due_at) end
-  elseif not task.withheld_by then
+  -- The task expects no message, or one that is not confirmed yet.
+  if task.listed_in or attempt ~= '' and not waits_for(task, attempt, deaths) then return end
+  if not task.withheld_by then
     if kind == 'new' and task.state == 'ready' then redis.call('HSET', key, TASK.sent_at, NOW) end
     local list = lists[class]
     if not list then

@@ -1,4 +1,4 @@
-// A task that has become ready in Redis needs a message before an agent can find it, and no transaction covers both
+// Unless it is listed or assigned, a task that has become ready in Redis needs a message before an agent can find it, and no transaction covers both
 // servers. The dispatcher publishes the message, and then records the publisher confirm in the store.
 //
 // After a crash between the two steps the task is republished, and the claim drops the duplicate. A task that cannot be
@@ -7,13 +7,10 @@
 import { nextTurn } from '../../../base/async/event-loop.js';
 import { Memoized } from '../../../base/async/memoized.js';
 import { reportFailure, type Service } from '../../../base/async/service.js';
-import { within } from '../../../base/async/within.js';
 import { COPY_HEADER, STORED_HEADER } from '../../../base/bus/names.js';
 import type { HeaderValue, OutgoingMessage, QueueState } from '../../../base/bus/port.js';
 import {
-  agentKey,
   exchangeName,
-  ladderEntrance,
   ladderTopology,
   taskKey,
   taskQueue,
@@ -21,25 +18,22 @@ import {
 import { BrokerRefused } from '../../../base/errors/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { splitTaskId } from '../../../base/names.js';
-import { PRIORITIES, toClass } from '../../../base/priority.js';
+import { PRIORITIES } from '../../../base/priority.js';
 import { sleep } from '../../../base/time/clock.js';
 import type { PendingWork } from '../../pending-work.js';
-import type { AgentStore, Reservation } from '../../registry/store.js';
 import { dispatchSpan } from '../../spans.js';
-import type { TaskMessage } from '../../tasks/contract.js';
 import { withRequest } from '../replies/request.js';
-import { placeOf } from '../task/lineage.js';
 import type { ReadyTask } from '../task/store-types.js';
-import type { AssignedTask } from './assigned/message.js';
+import { isAssigned } from './assigned/sender.js';
 import { Confirmations, messageOf } from './confirmations.js';
 import type { DispatcherDeps, Sending } from './deps.js';
 import { type Deferrals, type RelayOutlet, relay } from './relay.js';
-import { reservationMs, SECOND_CHECK_MS } from './rules/outbox.js';
+import { SECOND_CHECK_MS } from './rules/outbox.js';
 
 /** The limit on concurrent publishes, far below the publisher's limit. Further messages wait in `#waiting`. */
 const MAX_ACTIVE = 1024;
-/** The retry delay when all agents are busy or the addressed agent is not connected. */
-const NO_SLOT_MS = 300;
+/** The delay after a publish has failed. */
+const RETRY_MS = 300;
 /** After this many retries the task is left to the relays. A task that a relay cannot publish becomes due again. */
 const LAST_TRY = 4;
 /** How long sent() waits at most, and how often it checks meanwhile. */
@@ -50,8 +44,6 @@ export class Dispatcher {
   readonly #deps: DispatcherDeps;
   readonly #waiting: { readonly task: Sending; readonly tries: number }[] = [];
   readonly #confirmations: Confirmations;
-  /** Tasks that look for an agent again. They get only the publish slots that no other task needs. */
-  readonly #retries: { readonly task: Sending; readonly tries: number }[] = [];
   /** The tasks of the relay that are being published. They become due again if the confirm is slow. */
   readonly #relaying = new Set<string>();
   /** The inspections in progress, by queue, which the tasks of a released backlog share. */
@@ -63,8 +55,6 @@ export class Dispatcher {
   #idle: (() => void)[] = [];
   #capacityWaiters: (() => void)[] = [];
   readonly #ladder = new Memoized(() => this.#deps.bus.declare(ladderTopology(this.#deps.prefix)));
-  /** The latest search for a free agent, until it ends. The store ends them in order. */
-  #reserving: Promise<unknown> | undefined;
   #stopped = false;
 
   constructor(deps: DispatcherDeps) {
@@ -79,32 +69,14 @@ export class Dispatcher {
         this.#deps.assigned.send(task);
         continue;
       }
+      if (task.isListed === true) {
+        this.#deps.assigned.keep(task);
+        continue;
+      }
       this.#inFlight += 1;
       if (this.#active < MAX_ACTIVE) this.#start(task, tries);
       else this.#waiting.push({ task, tries });
     }
-  }
-
-  /** Publishes a task whose message was lost or dropped, unless it no longer waits for an agent. */
-  async replaceMessage(id: string): Promise<void> {
-    const { tasks } = this.#deps;
-    const [task, body] = await Promise.all([tasks.find(id), tasks.body(id)]);
-    if (task === undefined || body === undefined || !['ready', 'dispatched', 'retrying'].includes(task.status)) return;
-    const message = JSON.parse(body) as TaskMessage;
-    const replacement: Sending = {
-      id,
-      capability: task.capability,
-      priority: toClass(task.priority),
-      attempt: task.attempt + 1,
-      body,
-      traceparent: task.traceparent ?? '',
-      ...placeOf(id, message),
-      assignedTo: task.requires === undefined ? task.assigned_to : undefined,
-      leastConnections: message.route === 'least-connections' || task.requires !== undefined,
-      deaths: task.deaths,
-      isLost: true,
-    };
-    this.dispatch([replacement], 1);
   }
 
   /** Resolves once no task is waiting for a publish slot. Await it before dispatching more, to bound memory. */
@@ -114,32 +86,9 @@ export class Dispatcher {
       : new Promise((resolve) => this.#capacityWaiters.push(resolve));
   }
 
-  /**
-   * Schedules a task's next attempt. The message waits in the delay ladder (broker queues with a TTL), which returns it
-   * to the task's queue even if no manager is running. Returns immediately. If the message is lost, the store's timer
-   * makes the task ready 2 s after it was due.
-   */
-  delay(task: ReadyTask, afterMs: number): void {
-    this.#inFlight += 1;
-    this.#track(this.#publishDelayed(task, afterMs));
-  }
-
-  /** Declares the delay ladder once. Managers do so at startup; agents wait until the first retry, to start faster. */
+  /** Declares the delay ladder once. Managers do so at startup, and other processes when they first need it. */
   openLadder(): Promise<void> {
     return this.#ladder.get();
-  }
-
-  async #publishDelayed(task: ReadyTask, afterMs: number): Promise<void> {
-    const { bus, prefix, emitter, cloudEvents } = this.#deps;
-    await this.openLadder();
-    const key = task.assignedTo === undefined ? taskKey(task.capability, task.priority) : agentKey(task.assignedTo);
-    const { exchange, routingKey } = ladderEntrance(prefix, afterMs, key);
-    await dispatchSpan(task, exchange, routingKey, () =>
-      bus.publish(taskMessageOf(task, exchange, routingKey, cloudEvents)),
-    );
-    emitter.emit('task.dispatched', { task: task.id, capability: task.capability, exchange, routing_key: routingKey });
-    // Record the confirm, so that the store can distinguish a message in a long queue from one that was never sent.
-    this.#confirmations.add({ ...messageOf(task), waits: true });
   }
 
   #start(task: Sending, tries: number): void {
@@ -166,7 +115,7 @@ export class Dispatcher {
 
   #done(): void {
     this.#active -= 1;
-    const next = this.#waiting.shift() ?? this.#retries.shift();
+    const next = this.#waiting.shift();
     if (next !== undefined) this.#start(next.task, next.tries);
     if (this.#waiting.length === 0 && this.#capacityWaiters.length > 0)
       for (const resolve of this.#capacityWaiters.splice(0)) resolve();
@@ -191,23 +140,8 @@ export class Dispatcher {
       return this.#confirmations.add(messageOf(task), SECOND_CHECK_MS);
     // On a retry the broker may already have the message, so it is marked as a copy.
     const copy = tries === 0 ? undefined : clock.now();
-    let exchange = exchangeName(prefix, 'task');
-    let routingKey = taskKey(task.capability, task.priority);
-    const isAddressed = task.assignedTo !== undefined || task.leastConnections === true;
-    let recheckMs: number | undefined;
-    const prefersInbox = isAddressed || task.elsewhere === true || task.isDiverted === true;
-    if (prefersInbox) {
-      const { assignedTo: agent } = task;
-      const choice: Reservation = agent === undefined ? await this.#reserve(task) : { agent };
-      if ('agent' in choice) {
-        exchange = exchangeName(prefix, 'agent');
-        routingKey = choice.agent;
-        // The agent may stop, stall or fill the slot before the message arrives.
-        if (agent === undefined) recheckMs = reservationMs(task.checks);
-      } else if (choice.none === 'listed') {
-        return;
-      } else if (isAddressed || tries < LAST_TRY) return this.#later(task, tries);
-    }
+    const exchange = exchangeName(prefix, task.assignedTo === undefined ? 'task' : 'agent');
+    const routingKey = task.assignedTo ?? taskKey(task.capability, task.priority);
     try {
       await dispatchSpan(task, exchange, routingKey, () =>
         bus.publish(taskMessageOf(task, exchange, routingKey, cloudEvents, copy)),
@@ -216,7 +150,7 @@ export class Dispatcher {
       return this.#publishFailed(task, tries, error);
     }
     emitter.emit('task.dispatched', { task: task.id, capability: task.capability, exchange, routing_key: routingKey });
-    this.#confirmations.add({ ...messageOf(task, task.checks), isNew: true }, recheckMs);
+    this.#confirmations.add({ ...messageOf(task, task.checks), isNew: true });
   }
 
   /** Gives the task up, schedules another try, or throws, which leaves the task to the relays. */
@@ -229,25 +163,20 @@ export class Dispatcher {
     if (code === 'PAYLOAD_TOO_LARGE' && tries >= LAST_TRY) return this.#deps.giveUp(task.id, error);
     // This process may lack a permission or limit that a manager's relay has.
     if (code === 'BROKER_REFUSED' || code === 'PAYLOAD_TOO_LARGE') throw error;
-    // The inbox does not exist: the agent never joined or has left. A later try may find another agent.
-    const hasNoInbox = code === 'UNROUTABLE';
-    const mayHaveArrived = code === 'CONFIRM_TIMEOUT';
-    this.#later({ ...task, isLost: !mayHaveArrived }, tries, hasNoInbox ? undefined : error);
-  }
-
-  #reserve({ capability, id, isLost }: Sending): ReturnType<AgentStore['reserve']> {
-    const reserving = this.#deps.agents.reserve(capability, id, isLost);
-    const ended = (): void => {
-      if (this.#reserving === reserving) this.#reserving = undefined;
-    };
-    this.#reserving = reserving;
-    reserving.then(ended, ended);
-    return reserving;
+    // The inbox does not exist: the agent has never joined, or has left.
+    if (code === 'UNROUTABLE') return this.#deps.tasks.messageGone(task.id);
+    if (tries >= LAST_TRY) throw error;
+    // The task holds no publish slot meanwhile.
+    this.#inFlight += 1;
+    this.#deps.clock.after(RETRY_MS, () => {
+      if (!this.#stopped) this.dispatch([task], tries + 1);
+      this.#leave();
+    });
   }
 
   /** Whether the task's message goes to a shared queue that is not empty. */
-  async #isInBacklog({ assignedTo, leastConnections, capability, priority }: Sending): Promise<boolean> {
-    if (assignedTo !== undefined || leastConnections === true) return false;
+  async #isInBacklog({ assignedTo, capability, priority }: Sending): Promise<boolean> {
+    if (assignedTo !== undefined) return false;
     const { bus, prefix } = this.#deps;
     const queue = taskQueue(prefix, capability, priority);
     const inspection = this.#inspections.getOrInsertComputed(queue, () =>
@@ -261,23 +190,6 @@ export class Dispatcher {
   }
 
   /**
-   * Retries after NO_SLOT_MS, up to LAST_TRY times. After that, the managers' relays publish the task. It holds no
-   * publish slot meanwhile, so that tasks that wait for a free agent do not delay others.
-   */
-  #later(task: Sending, tries: number, error?: unknown): void {
-    if (tries >= LAST_TRY || this.#stopped) {
-      if (error === undefined) return;
-      throw error;
-    }
-    this.#inFlight += 1;
-    this.#deps.clock.after(NO_SLOT_MS, () => {
-      if (this.#stopped) this.#leave();
-      else if (this.#active < MAX_ACTIVE) this.#start(task, tries + 1);
-      else (error === undefined ? this.#retries : this.#waiting).push({ task, tries: tries + 1 });
-    });
-  }
-
-  /**
    * Resolves once the messages of the tasks passed in so far have left this process, or after SENT_MS. The process may
    * then be frozen or exit without delaying them. It does not wait for confirms, which take several times as long as a
    * submission, nor for the end of an outage. Never rejects.
@@ -287,7 +199,6 @@ export class Dispatcher {
     if (bus.hasUnwritten === undefined) return;
     if (bus.state === 'connecting') await bus.reconnected?.();
     const deadline = clock.monotonic() + SENT_MS;
-    if (this.#reserving !== undefined) await within(clock, SENT_MS, this.#reserving);
     // Assignments and socket writes are gathered until the end of the tick.
     await nextTurn();
     while (bus.state === 'ready' && bus.hasUnwritten() && !this.#stopped && clock.monotonic() < deadline)
@@ -320,12 +231,10 @@ export class Dispatcher {
   stop(): void {
     this.#deps.assigned.stop();
     this.#stopped = true;
-    this.#inFlight -= this.#waiting.splice(0).length + this.#retries.splice(0).length;
+    this.#inFlight -= this.#waiting.splice(0).length;
     this.#confirmations.stop();
   }
 }
-
-const isAssigned = (task: ReadyTask): task is AssignedTask => task.assigned !== undefined;
 
 /**
  * The AMQP message of a ready task. All headers are scalars, and those with a default value are left out, because each

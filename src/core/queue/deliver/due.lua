@@ -1,5 +1,5 @@
 -- Returns the ready tasks that were not published in time or are due for a recheck, most urgent class first. Each is
--- reserved for the caller for DISPATCH_MS. A policy may withhold it instead.
+-- reserved for the caller for DISPATCH_MS. A policy may withhold it instead. First serves the lists that are due.
 --
 -- ARGV[4]: the maximum number of tasks
 -- Reply, per task:
@@ -9,19 +9,29 @@
 --     if its only message is its publisher's: the class of that message's queue}
 
 -- @include core/queue/task/prelude
+-- @include core/queue/attempt/start
+-- @lazy core/queue/routing/serve-lists
 
 local max = tonumber(ARGV[4])
 local found = {}
 -- rules/outbox.ts defines these.
 local LATE_CONFIRM_MS, REORDER_MS = 30000, 60000
 
--- A relay is about to read the tasks that are due. A policy may make more of them due.
--- @hook relaying()
+local handed_over = {}
+if redis.call('EXISTS', KEY.routes) == 1 then lazy.serve_lists.serve_due(handed_over) end
+for n, described in ipairs(handed_over) do
+  found[n] = { described, 0, 0, 0, 0, 0 }
+end
 
--- A relay has found a ready task due. -> true if a policy withholds it, now or still
--- @hook relayed(id, task)
-
-policies.relaying()
+-- Whether a task must wait in a list that does not have it.
+local function lacks_entry(id, task, is_confirmed)
+  local list = task.listed_in
+  if not list then return not is_confirmed and not has_message(task) and waiting_route(id, task) end
+  if not redis.call('ZSCORE', KEY.pickList(list), id) then return true end
+  if owner_of(list) then return false end
+  -- Release 0.7 did not index the lists of capabilities.
+  return list_of(id, task) ~= list or not redis.call('ZSCORE', KEY.routes, list)
+end
 
 local delivered = {}
 local function delivered_until(mark)
@@ -38,14 +48,21 @@ end
 
 for class = 0, 3 do
   local index = KEY.ready(class)
-  local entries = redis.call('ZRANGEBYSCORE', index, '-inf', now, 'WITHSCORES', 'LIMIT', 0, max - #found)
+  local entries = redis.call('ZRANGEBYSCORE', index, '-inf', now, 'WITHSCORES', 'LIMIT', 0, math.max(0, max - #found))
   for i = 1, #entries, 2 do
     local id, score = entries[i], tonumber(entries[i + 1])
     local task = read_task(id)
     local was_withheld = task.withheld_by
     if task.state ~= 'ready' then
       redis.call('ZREM', index, id)
-    elseif not policies.relayed(id, task) then
+    elseif not was_withheld and lacks_entry(id, task, score % 1 > 0) then
+      local placed = {}
+      place_ready(id, task, placed)
+      found[#found + 1] = placed[1] and { placed[1], 1, 0, 0, 0, 0 }
+    elseif task.listed_in then
+      redis.call('ZADD', index, digits(now + READY_CHECK_MS + DEFERRED_MS) .. '.5', id)
+      found[#found + 1] = { describe(id, task), 1, 0, 0, 0, 0 }
+    elseif not policies.publishing(id, task) then
       -- Keep the fraction of the score, which encodes the confirm and the check count (rules/outbox.ts).
       local fraction = score % 1
       local is_confirmed = fraction > 0
@@ -72,4 +89,6 @@ for class = 0, 3 do
   end
   if #found >= max then break end
 end
+policies.flush()
+flush_notices()
 return found

@@ -5,11 +5,12 @@ import { type Argument, loadScript, type Reply } from '../../../base/redis/scrip
 import { CHUNK_TASKS } from '../submit/arguments.js';
 import { readyTask } from '../task/answers.js';
 import type { TaskConnection } from '../task/connection.js';
-import type { ConfirmedMessage, DispatchStore } from './store.js';
+import type { DispatchStore } from './store.js';
 
 const FOLDER = 'core/queue/deliver';
 const scripts = {
   dispatched: loadScript(FOLDER, 'dispatched'),
+  messageGone: loadScript(FOLDER, 'message-gone'),
   due: loadScript(FOLDER, 'due'),
 };
 
@@ -20,11 +21,13 @@ export function redisDispatch({ execute }: TaskConnection): DispatchStore {
         const args: Argument[] = [recheckMs];
         for (const task of tasks.slice(from, from + CHUNK_TASKS)) {
           const { id, priority, attempt = '', deaths = 0, checks = 0 } = task;
-          args.push(priority, id, attempt, deaths, messageKind(task), checks);
+          args.push(priority, id, attempt, deaths, task.isNew === true ? 'new' : '', checks);
         }
         await execute(scripts.dispatched, args);
       }
     },
+
+    messageGone: async (id) => void (await execute(scripts.messageGone, [id])),
 
     async due(limit) {
       type Row = [Reply, number, number, number, number, number, PriorityClass?];
@@ -40,11 +43,4 @@ export function redisDispatch({ execute }: TaskConnection): DispatchStore {
       }));
     },
   };
-}
-
-/** The argument `kind` of dispatched.lua. */
-function messageKind({ isGone, waits, isNew }: ConfirmedMessage): string {
-  if (isGone === true) return 'gone';
-  if (waits === true) return 'waits';
-  return isNew === true ? 'new' : '';
 }

@@ -2,8 +2,7 @@
 // such tasks and publishes them. It runs in every manager; the store gives each task to only one relay.
 //
 // Invariant: waiting is no evidence of a loss. A queue delivers in order, so a task gets another message only if its
-// queue is empty or missing, if the queue has delivered a later message, if its sender never reports a confirm, or if
-// the agent at which it has a slot does not claim it.
+// queue is empty or missing, if the queue has delivered a later message, or if its sender never reports a confirm.
 
 import { Memoized } from '../../../base/async/memoized.js';
 import { repeat, type Service } from '../../../base/async/service.js';
@@ -55,7 +54,7 @@ async function relayOnce(deps: DispatcherDeps, outlet: RelayOutlet, deferred: De
   const send: Sending[] = [];
   for (const one of due) {
     const { task } = one;
-    if (outlet.isSending(task)) continue;
+    if (task.isListed === true || outlet.isSending(task)) continue;
     const name = taskQueue(deps.prefix, task.capability, one.queuedIn ?? task.priority);
     const queue = queues.getOrInsertComputed(name, () => new Memoized(() => bus.inspect(name)));
     const action = await relayAction(one, () => queue.get());
@@ -78,10 +77,7 @@ async function relayAction(
   { task, confirmed, checks, overtakenByMs = 0, isRecent, isRequeued, queuedIn = task.priority }: DueTask,
   readQueue: () => Promise<QueueState | undefined>,
 ): Promise<'send' | 'send with backoff' | 'await confirm' | 'recheck' | 'defer'> {
-  // Such a task may be waiting for a free agent. Its reservation shows whether it was sent.
-  const needsAgent = task.leastConnections === true && task.assignedTo === undefined;
-  if (needsAgent && confirmed) return 'send with backoff';
-  if (needsAgent || task.assignedTo !== undefined) return 'send';
+  if (task.assignedTo !== undefined) return 'send';
   const queue = await readQueue();
   const hasBacklog = queue !== undefined && queue.messages > 0;
   // The sender of a burst is late with its confirms. Waiting for them costs nothing while older tasks are queued.

@@ -11,12 +11,8 @@ export interface ConfirmedMessage {
   readonly attempt?: number;
   /** The task's number of deaths when the message was published. Default: 0. */
   readonly deaths?: number;
-  /** The message of a retry, which waits in the delay ladder (base/bus/delay-ladder.ts) until it is due. */
-  readonly waits?: boolean;
   /** The message has just been published. Otherwise an earlier one is presumed to be queued still. */
   readonly isNew?: boolean;
-  /** The opposite of a confirm: a manager has removed the message, so the task needs another. */
-  readonly isGone?: boolean;
   /** How many times the dispatcher found the task unclaimed. Default: 0. */
   readonly checks?: number;
 }
@@ -24,7 +20,7 @@ export interface ConfirmedMessage {
 /** A ready task that a relay must dispatch or check. */
 export interface DueTask {
   readonly task: ReadyTask;
-  /** RabbitMQ has confirmed its message. */
+  /** RabbitMQ has confirmed its message, or it is listed. */
   readonly confirmed: boolean;
   /** The value passed to dispatched(). */
   readonly checks: number;
@@ -46,8 +42,13 @@ export interface DispatchStore {
    */
   dispatched(messages: readonly ConfirmedMessage[], recheckMs: number): Promise<void>;
   /**
+   * Records that the message of a task has left its queue without a claim, or has found no queue. If the task is still
+   * ready, it moves to the list of its agent, or else a relay publishes it again.
+   */
+  messageGone(id: string): Promise<void>;
+  /**
    * Ready tasks that are due for dispatch, or for a recheck because no agent claimed them, P0 first. Each is reserved
-   * for the caller for 2 s.
+   * for the caller for 2 s. They begin with the listed tasks that bus-only agents get.
    */
   due(limit: number): Promise<readonly DueTask[]>;
 }

@@ -61,7 +61,7 @@ local function end_task(id, state, reason, output, err, parents, task, field, is
   if task.state == 'ready' then
     redis.call('ZREM', KEY.ready(task.priority), id)
     -- Count the message left in the queue, so that a manager can purge the queue if no agent consumes it.
-    if not task.withheld_by then redis.call('HINCRBY', KEY.leftovers, task.capability, 1) end
+    if not task.withheld_by and not task.listed_in then redis.call('HINCRBY', KEY.leftovers, task.capability, 1) end
   elseif task.state == 'scheduled' or task.state == 'retrying' then
     redis.call('ZREM', KEY.timers, id)
   elseif task.state == 'running' then
@@ -95,7 +95,6 @@ local function end_task(id, state, reason, output, err, parents, task, field, is
     lazy.index_outcome(id, task)
   end
   if task.reply then lazy.add_reply(id, task.reply, now) end
-  if task.reserved_agent then redis.call('SREM', KEY.reserved(task.reserved_agent), id) end
   if task.timeout or task.deadline_at then redis.call('ZREM', KEY.deadlines, id) end
   if task.start_by then redis.call('ZREM', KEY.expiring, id) end
   if task.unique then lazy.release_unique(id, task.unique) end

@@ -16,6 +16,7 @@ local into_sorted_sets, batch = {}, { held = {} }
 local function write_accepted()
   write_index('ZADD', into_sorted_sets)
   write_index('SADD', batch.held)
+  flush_notices()
 end
 
 local function is_stored(id) return redis.call('EXISTS', KEY.body(id)) == 1 end
@@ -148,22 +149,20 @@ local function first_wait(submission, lineage)
   return policies.wait(id, task, submission.fields) or policies.publishing(id, task) and 'ready'
 end
 
--- A new task is about to be stored as ready, with the fields and values `unsaved`, to which a policy may append.
--- -> whether it has a route
--- @hook accepted_ready(id, task, unsaved, is_routed) return is_routed
-
--- Stores a task whose message the caller publishes, or has received. -> 'ready' | 'routed'
+-- Stores a task as ready. Unless it is listed, the caller publishes its message, or has received it.
+-- -> 'ready' | 'listed'
 local function store_ready(submission)
   local id, task, fields, recheck_ms = submission.id, submission.task, submission.fields, submission.options.recheck_ms
   task.state = 'ready'
-  local is_routed = policies.accepted_ready(id, task, fields)
-  policies.changed(id, task, fields)
-  if task.assigned_to then lazy.enlist(id, task, now, false, is_routed) end
+  local route = not recheck_ms and waiting_route(id, task)
   -- The fraction marks a confirmed message (rules/outbox.ts).
-  local check_at = recheck_ms and digits(now + recheck_ms) .. '.5' or digits(now + DISPATCH_MS)
+  local check_at = route and lazy.lists.enter(id, task, route, false, true)
+    or recheck_ms and digits(now + recheck_ms) .. '.5'
+    or digits(now + DISPATCH_MS)
+  policies.changed(id, task, fields)
   collect(into_sorted_sets, KEY.ready(task.priority), check_at, id)
   redis.call('HSET', KEY.task(id), TASK.state, 'ready', TASK.ready_at, NOW, unpack(fields))
-  return is_routed and 'routed' or 'ready'
+  return route and 'listed' or 'ready'
 end
 
 -- Starts a new task for its taker, so that it never enters the indexes of waiting tasks. -> the answer | nil
@@ -178,7 +177,7 @@ end
 
 -- `submission`: a result of decode_submission.
 -- -> one of the following. The caller already has the task's data, so the answer omits it:
---   "ready" | "routed": ready, see routes.lua | "waits" |
+--   "ready" | "listed": ready, without a message | "waits" |
 --     "running <instance of the agent> <grant>": stored
 --   {"duplicate"[, its trace if it has the same fingerprint]}: the same task was already submitted
 --   {"conflict"}: a different task or run has this id

@@ -36,8 +36,7 @@ export function submitAnswer(reply: Reply, task: NewTask, context: SubmitContext
   if (reply === 'waits') return { outcome: 'accepted' };
   const ready = describe(task, context);
   if (task.hasMessage === true) ready.hasMessage = true;
-  if (reply === 'routed')
-    return { outcome: 'accepted', ready: { ...ready, assignedTo: undefined, leastConnections: true } };
+  if (reply === 'listed') ready.isListed = true;
   const [, holder, granted] = RUNNING.exec(reply) ?? [];
   if (holder !== undefined) ready.assigned = { holder, grant: grant(task.id, granted!) };
   return { outcome: 'accepted', ready };
@@ -56,7 +55,6 @@ function describe(task: NewTask, context: SubmitContext): Building<ReadyTask> {
     hops: context.hops,
     assignedTo: task.assignedTo,
   };
-  if (task.leastConnections === true) ready.leastConnections = true;
   if (task.reply !== undefined) ready.reply = task.reply;
   return ready;
 }

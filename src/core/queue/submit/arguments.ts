@@ -78,6 +78,7 @@ function taskFields(task: NewTask, policies: Policies): (string | number)[] {
     fingerprint: task.fingerprint,
     reply: task.reply,
     assigned_to: task.assignedTo,
+    requires: task.requires,
     least_connections: task.leastConnections,
     tenant: task.tenant,
     approval: task.requiresApproval ? 0 : undefined,

@@ -20,6 +20,7 @@ import {
   type TaskMessage,
   taskMessage,
 } from '../../tasks/contract.js';
+import { writeTags } from '../routing/names.js';
 import type { Draft, Policies } from '../policy.js';
 import { exemptBytes, INHERITED, type Inherited, lineageOf } from '../task/lineage.js';
 import { keyOfTenant } from './confine.js';
@@ -98,6 +99,7 @@ function toNewTask(
   if (spec.not_before !== undefined) task.notBefore = Date.parse(spec.not_before);
   if (spec.deadline_at !== undefined) task.deadlineAt = Date.parse(spec.deadline_at);
   if (spec.assigned_to !== undefined) task.assignedTo = spec.assigned_to;
+  if (message.requires?.length) task.requires = writeTags(message.requires);
   if (spec.route === 'least-connections') task.leastConnections = true;
   if (spec.tenant !== undefined) task.tenant = spec.tenant;
   if (spec.defaults !== undefined) task.defaults = spec.defaults;

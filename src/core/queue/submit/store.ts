@@ -34,6 +34,8 @@ export interface NewTask {
   readonly isHeld?: boolean;
   readonly deadlineAt?: number;
   readonly assignedTo?: string;
+  /** A result of writeTags(). */
+  readonly requires?: string;
   readonly leastConnections?: boolean;
   readonly unique?: UniqueClaim;
   /** Tasks with the same order key run one at a time, in the order in which they were stored. */

@@ -223,7 +223,6 @@ local function discard(id)
     redis.call('ZREM', index, id)
   end
   if task.holder then redis.call('SREM', KEY.held(task.holder), id) end
-  if task.reserved_agent then redis.call('SREM', KEY.reserved(task.reserved_agent), id) end
   if task.unique then release_unique(id, task.unique) end
   if task.order_key then lazy.order.leave(id, task.order_key) end
   policies.ended(id, task)
@@ -341,7 +340,6 @@ if #roots > 0 then redis.call('RPUSH', KEY.dependents(run), unpack(roots)) end
 
 local ready, ended, more = {}, {}, 0
 if last == '1' then
-  if assigns == '1' then assign_directly = assign_task end
   local parents = {}
   if mode == 'append' then
     for _, new in ipairs(with_failed_dependency) do
@@ -362,10 +360,11 @@ if last == '1' then
   end
   more = release_dependents(parents, BUDGET, ready, ended)
   resume_waiters(ready)
-  flush_notices()
+  if assigns == '1' then lazy.assign_all(ready) end
 elseif is_loaded('order') then
   -- A discarded task held an order key. A manager dispatches its successor.
   lazy.order.advance({})
 end
 policies.flush()
+flush_notices()
 return { 'accepted', ready, ended, more }

@@ -5,22 +5,14 @@ import type { Reply } from '../../../base/redis/script.js';
 import type { TaskReason } from '../../tasks/contract.js';
 import type { Grant, ReadyTask, SettleAnswer } from './store-types.js';
 
-/** A reply of `describe` in ready-task.lua. Unset values are '' or 0. */
+/** A reply of `describe` in deliver/place.lua. Unset values are '' or 0. */
 export type ReadyReply = [
   ...[id: string, capability: string, priority: PriorityClass, attempt: number, body: string],
-  ...[
-    traceparent: string,
-    root: string,
-    hops: number,
-    assignedTo: string,
-    path: '' | 'routed' | 'diverted',
-    deaths: number,
-  ],
-  hasMessage: number,
-  request: string,
+  ...[traceparent: string, root: string, hops: number, assignedTo: string],
+  ...[place: '' | 'listed' | 'queued', deaths: number, request: string],
 ];
 type EndedReply = [id: string, capability: string, state: 'dead' | 'cancelled', reason: TaskReason];
-/** A ReadyReply plus the fields that assign-ready.lua adds for an assigned task. */
+/** A ReadyReply plus the fields that `add_assignment` adds for an assigned task. */
 type AssignedReply = [...ReadyReply, holder: string, grant: GrantReply];
 /** The result of `begin_attempt` in start.lua, which documents its parts. */
 export type GrantReply = string;
@@ -40,9 +32,8 @@ export function readyTask(reply: Reply): ReadyTask {
     root,
     hops,
     assignedTo,
-    path,
+    place,
     deaths,
-    hasMessage,
     request,
     holder,
     granted,
@@ -58,10 +49,9 @@ export function readyTask(reply: Reply): ReadyTask {
     hops,
   };
   if (assignedTo !== '') task.assignedTo = assignedTo;
-  if (path === 'routed') task.leastConnections = true;
-  if (path === 'diverted') task.isDiverted = true;
+  if (place === 'listed') task.isListed = true;
+  if (place === 'queued') task.hasMessage = true;
   if (deaths !== 0) task.deaths = deaths;
-  if (hasMessage === 1) task.hasMessage = true;
   if (request !== '') task.reply = request;
   if (holder !== undefined) task.assigned = { holder, grant: grant(id, granted!) };
   return task;

@@ -20,6 +20,7 @@
 -- @include ids
 -- @include base/redis/lists
 -- @include core/registry/instance-codec
+-- @include core/queue/routing/route-codec
 -- @include entry-codec
 
 local RETENTION = tonumber(ARGV[3])
@@ -27,8 +28,8 @@ local NOW = digits(now)
 
 -- The caller that receives a ready task publishes its message. Without a confirm by this time, a manager does.
 local DISPATCH_MS = 2000
--- rules/outbox.ts defines these.
-local DEFERRED_MS, MAX_UNDEFERRED_MS = 86400000, 660000
+-- deliver/rules/outbox.ts defines these, the first as RECHECK_MS.
+local READY_CHECK_MS, DEFERRED_MS, MAX_UNDEFERRED_MS = 600000, 86400000, 660000
 -- The maximum number of dependents released per call. That takes Redis about 5 ms, so other clients wait less than 50
 -- ms even on a busy machine.
 local BUDGET = 250
@@ -107,6 +108,7 @@ local function notify(instance, json)
 end
 
 local function flush_notices()
+  if is_loaded('lists') then lazy.lists.announce() end
   for instance, list in pairs(notices) do
     -- Concatenate once, because Lua reads every byte of each string that it creates.
     list[#list + 1] = ']'
@@ -164,9 +166,6 @@ local function write_after(act, write)
   if not is_done then error(string.match(problem, '^%u+ ') and { err = problem } or problem, 0) end
 end
 
--- -> the route of a task that only some agents of its capability may run, and that therefore takes no queue | nil
--- @hook route(id, task)
-
 -- The stored state of a task that is not running has changed, or a field that decides what it waits for.
 -- `task`: its record, if the caller has kept that current. `unsaved`: for a task that is being submitted, the fields and
 -- values that the caller stores afterwards, to which a policy may append.
@@ -181,8 +180,6 @@ end
 -- The state of a run is now 'open', 'ended', or 'deleted': with PostgreSQL, the last run of the tree `id` is gone.
 -- `first`: for 'open', the id of its first task, which is stored.
 -- @hook run_changed(id, state, first)
-
--- @include ready-task
 
 -- Stores a state in which a task waits, with any further fields and values. A timer must be set before.
 local function store_waiting(id, state, ...)
@@ -227,57 +224,7 @@ local function forget_targets(id, task)
   task.cached = nil
 end
 
--- Pick lists: see routing/pick-lists.ts.
-local function pick_list_of(task) return task.assigned_to and '@' .. task.assigned_to or task.capability end
-local function pick_band(class, is_started) return (2 * class + (is_started and 0 or 1)) * 1e13 end
-
-local function unlist(id, task)
-  redis.call('ZREM', KEY.pickList(task.listed_in), id)
-  redis.call('HDEL', KEY.task(id), TASK.listed_in)
-  if string.find(task.listed_in, ';~', 1, true) then policies.changed(id) end
-  task.listed_in = nil
-end
-
-local function release_reservation(id, task)
-  if not task.reserved_agent then return end
-  redis.call('SREM', KEY.reserved(task.reserved_agent), id)
-  redis.call('HDEL', KEY.task(id), TASK.reserved_agent, TASK.unanswered)
-  task.reserved_agent = nil
-end
-
--- Lists a started or addressed task that is due at `due_at`. A task with a route is listed by reserve.lua instead.
-local function enlist(id, task, due_at, is_started, is_routed)
-  if task.listed_in then unlist(id, task) end
-  if is_routed or not is_started and not task.assigned_to then return end
-  task.listed_in = pick_list_of(task)
-  redis.call('ZADD', KEY.pickList(task.listed_in), digits(pick_band(task.priority, is_started) + due_at), id)
-  redis.call('HSET', KEY.task(id), TASK.listed_in, task.listed_in)
-end
-
--- A script may set this to assign_task (assign-ready.lua). An assigned task is then never stored as ready.
-local assign_directly
-
--- A task is about to get a message. -> true if a policy has withheld it instead: it is then stored as ready, and
--- TASK.withheld_by says why. A policy may also set `agent` to the one that gets the message.
--- @hook publishing(id, task, agent) return false, agent
-
--- Makes a task ready and, unless a policy withholds it, adds it to `ready`, whose messages the caller must publish.
--- `is_diverted`: see describe.
-local function place_ready(id, task, ready, is_diverted)
-  task.ready_at = task.state == 'ready' and task.ready_at or NOW
-  local is_withheld, agent = policies.publishing(id, task)
-  if is_withheld then return end
-  local described = describe(id, task, agent, is_diverted)
-  ready[#ready + 1] = described
-  if assign_directly and assign_directly(described) then return end
-  -- A dead letter that is replayed counts as new work.
-  local is_new = task.state == 'dead' or task.state == 'blocked' or task.state == 'scheduled'
-  enlist(id, task, task.ready_at, not is_new and (tonumber(task.attempt) or 0) > 0, described.is_routed)
-  task.state = 'ready'
-  redis.call('HSET', KEY.task(id), TASK.state, 'ready', TASK.ready_at, task.ready_at)
-  policies.changed(id, task)
-  redis.call('ZADD', KEY.ready(task.priority), digits(now + DISPATCH_MS), id)
-end
+-- @include core/queue/deliver/place
 
 -- A task has nothing else to wait for. A policy that makes it wait must later call make_ready or place_ready.
 -- `unsaved`: for a task that is being submitted, the fields and values that the caller stores afterwards.

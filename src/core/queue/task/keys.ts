@@ -48,7 +48,7 @@ export const taskKeys = {
     (target: string) => `waiters:${target}`,
     'zset per task or run; id of a suspended task waiting for it -> ms when the wait started; until it finishes',
   ),
-  // These ten are named like `waiters`, so that existing Redis users may access them.
+  // The keys from here to `failedReplies` are named like `waiters`, so that existing Redis users may access them.
   orderQueue: key(
     (orderKey: string) => `waiters:#order:${orderKey}`,
     'zset per order key; id of an unfinished task -> its position, or 0 for a head that keeps its turn against a replayed task; until its last task ends',
@@ -68,7 +68,11 @@ export const taskKeys = {
   ),
   pickList: key(
     (name: string) => `waiters:#pick:${name}`,
-    'zset per capability, per @agent and per route; task id -> its class, whether it is new, and ms when it is due; started, addressed and routed tasks that wait for a slot',
+    'zset per capability, per @agent and per route; task id -> its class, whether it is new, and ms when it became ready; the ready tasks without a message',
+  ),
+  routes: key(
+    'waiters:#routes',
+    'zset; name of a pick list -> ms when a manager serves it; the lists with entries, except those of agents that pick',
   ),
   spare: key(
     'waiters:#spare',
@@ -150,16 +154,17 @@ export const taskKeys = {
   ),
   ready: key(
     (priority: PriorityClass) => `ready:p${priority}`,
-    'zset per priority; task id -> ms when to dispatch or check it, plus 0.5 and checks/2048 if RabbitMQ confirmed its message; ready tasks that are not claimed',
+    'zset per priority; task id -> ms when to dispatch or check it, plus 0.5 and checks/2048 if it is listed or RabbitMQ confirmed its message; ready tasks that are not claimed',
+  ),
+  openings: key(
+    (capability: string) => `openings:${capability}`,
+    'hash per capability; agent id -> "<slots> <slots for P0> <instance>", then " <prefetch>" if it buffers more tasks, after a leading zero; agents that accept directly assigned tasks',
   ),
   queued: key(
     (capability: string) => `queued:${capability}`,
     'string per capability; ms until which its tasks go through queues, because no slot was free or a bus-only agent consumes them; 1 min',
   ),
-  timers: key(
-    'timers',
-    'zset; task id -> ms when to make it ready; scheduled and retrying tasks. 2 s later for a retry whose message waits in RabbitMQ',
-  ),
+  timers: key('timers', 'zset; task id -> ms when to make it ready; scheduled and retrying tasks'),
   deadlines: key('deadlines', 'zset; task id -> ms of the timeout of its attempt, or of its deadline'),
   releasing: key(
     'releasing',
@@ -217,6 +222,7 @@ export const queueFields = {
   replies_owed: number('ryn', 'number of its requests in the outbox of replies, which retain it'),
   sent_at: usual(time('ms', 'ms when the confirm of its latest message was recorded')),
   assigned_to: text('to', 'the only agent that may run it'),
+  requires: usual(text('rq', 'tags that its agent must have: sorted, percent-encoded and separated by commas')),
   least_connections: usual(flag('lc', '1: it is routed to the least loaded agent')),
   root: usual(text('rt', 'root run from which it descends, if different from its run')),
   hops: usual(number('hp', 'number of submissions between its root and it')),
@@ -235,7 +241,7 @@ export const queueFields = {
   )),
   digest: usual(text('dg', 'digest of the submission, to detect a repeat; standalone tasks only')),
   withheld_by: text('wh', 'for a ready task without a message: what it waits for, such as a pause or a breaker'),
-  listed_in: usual(text('pl', 'the pick list that has an entry for it')),
+  listed_in: usual(text('pl', 'the pick list in which it waits, instead of having a message')),
   tenant: text('tn', 'customer or team it belongs to; a limit serves tenants round-robin'),
   unique: text('uq', 's:<digest> or f:<digest>: the unique key it holds until it starts, or finishes'),
   body_tail: number('bt', 'for a debounced task: bytes of its body after the parameters'),
@@ -258,18 +264,13 @@ export const queueFields = {
     'mq',
     'attempt for which RabbitMQ has a message from its publisher, or from before a pause; 0: a confirm may follow',
   )),
-  began_with: text('mb', 'for a bus-only agent: token of the attempt, and the copy of the message it started from'),
+  began_with: text('mb', 'for a bus-only agent: token of the attempt, and the copy of the message it started from, or "- -" until it asks for an assigned task'),
   failed_attempts: number('f', 'attempts that failed'),
   lost_attempts: number('l', 'attempts whose agent was lost'),
   failed_on: text('fo', 'the instances on which it has failed, the latest first and at most 8; a retry prefers others'),
   rate_limited: number('rl', 'attempts that met a rate limit of a provider, and did not count as failed'),
   suspensions: number('sn', 'attempts that ended in a suspension'),
   suspended_at: time('st', 'ms when it was last suspended'),
-  reserved_agent: text('rv', 'agent at which a slot is, or last was, reserved for it'),
-  unanswered: text(
-    'un',
-    'with `reserved_agent`: the agents that have let a reservation expire, the latest first and at most 8',
-  ),
   awaited: flag('aw', '1: suspended tasks are or were waiting for it'),
   resumes_on: text('ro', 'all or any: how many of its targets a suspended task waits for'),
   resumes_at: time('ra', 'ms when a suspended task resumes even if targets are pending'),
@@ -288,8 +289,7 @@ export const queueFields = {
   handoffs: number('hn', 'number of handoff requests'),
   handed_over: number('ho', 'number of completed handoffs'),
   asks: text('hq', 'number of the last handoff that requires acceptance, and the token of the requesting attempt'),
-  due_at: time('du', 'ms when its message returns from the delay queues of RabbitMQ for the next attempt'),
-  confirmed_due_at: time('dc', 'the due_at of the last such message that RabbitMQ confirmed'),
+  due_at: time('du', 'ms when its latest retry is or was due'),
   emitted: flag('em', '1: an attempt has stored chunks'),
   active_at: time('pt', 'ms when an attempt last reported progress, stored chunks or recorded an effect'),
   progress: number('pf', 'progress of its attempt, 0 to 1'),

@@ -4,4 +4,8 @@
 -- @lazy core/queue/submit/order
 -- @lazy core/queue/graph/upstream
 -- @lazy core/queue/attempt/grace
+-- @lazy core/queue/routing/agents
+-- @lazy core/queue/routing/balance
+-- @lazy core/queue/routing/lists
+-- @lazy core/queue/routing/free-agents
 -- @policies modules

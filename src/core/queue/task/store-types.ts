@@ -17,10 +17,8 @@ export interface ReadyTask {
   readonly root: string;
   readonly hops: number;
   readonly assignedTo?: string;
-  /** Its message goes to the least loaded agent that fits. Also set for a task with a route (routing/rules.ts). */
-  readonly leastConnections?: boolean;
-  /** Its queue has delivered it to an agent that has failed it. Its message goes to a free agent, if there is one. */
-  readonly isDiverted?: boolean;
+  /** It waits in a pick list, and needs no message. `body` may then be empty. */
+  readonly isListed?: boolean;
   /**
    * The number of earlier deaths. The message carries it, so that a message from before the last redrive is not run.
    */
@@ -32,6 +30,8 @@ export interface ReadyTask {
   /** Set if the task is already assigned. Its message must go directly to that agent, not to a queue. */
   readonly assigned?: Assignment;
 }
+
+export type AssignedTask = ReadyTask & { readonly assigned: Assignment };
 
 /** An attempt granted to an agent with a free slot, without a claim. */
 export interface Assignment {
@@ -69,10 +69,8 @@ export interface SettleAnswer {
   readonly outcome: 'settled' | 'stale' | 'unknown';
   /** The dependents that became ready. The caller must dispatch them. */
   readonly ready: readonly ReadyTask[];
-  /** A dependent that was granted directly to the holder (`takeNext`). */
-  readonly next?: { readonly task: ReadyTask; readonly grant: Grant };
-  /** The task itself, if it will be retried. The caller must pass it to Dispatcher.delay(). */
-  readonly delayed?: { readonly task: ReadyTask; readonly afterMs: number };
+  /** For a task that will be retried: the time until it is due. */
+  readonly retryInMs?: number;
   /** The retry would have missed the task's deadline, so the task is dead instead. */
   readonly late?: true;
   /** The dependents that also ended, according to their failure rules. */

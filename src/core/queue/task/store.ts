@@ -6,6 +6,7 @@ import type { DeadTaskStore } from '../dead-letters/task-store.js';
 import type { DispatchStore } from '../deliver/store.js';
 import type { CancellationStore } from '../graph/cancellation/store.js';
 import type { ReplyStore } from '../replies/store.js';
+import type { RoutingStore } from '../routing/store.js';
 import type { NewTaskStore } from '../submit/store.js';
 import type { TaskUpkeepStore } from '../timers/store.js';
 import type { TaskWaitStore } from '../waits/store.js';
@@ -21,6 +22,7 @@ import type { TaskLookup } from './lookup.js';
 export interface QueueStore
   extends NewTaskStore,
     DispatchStore,
+    RoutingStore,
     AttemptStore,
     TaskWaitStore,
     DeadTaskStore,

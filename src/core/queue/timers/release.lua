@@ -1,5 +1,5 @@
 #!lua flags=allow-oom
--- Polled by managers. Makes due scheduled and retrying tasks ready, resumes suspended tasks, releases dependents left
+-- Polled by managers, and called by agents that find a timer overdue. Makes due scheduled and retrying tasks ready, resumes suspended tasks, releases dependents left
 -- by an earlier call, and runs the timers of the policies.
 --
 -- ARGV[4..]: the maximum number of tasks; 1 if ready tasks may be assigned to agents with free slots | 0
@@ -13,9 +13,7 @@
 -- @include core/queue/deliver/assign-ready
 
 local assigns = ARGV[5]
-local EARLY_MS = 50
 local max = tonumber(ARGV[4])
-if assigns == '1' then assign_directly = assign_task end
 -- A manager calls this script only while one of these indexes exists: see core/pending-work.ts.
 local timers, releasing = KEY.timers, KEY.releasing
 
@@ -45,24 +43,10 @@ end
 
 local ready, ended = {}, {}
 local due = redis.call('ZRANGEBYSCORE', timers, '-inf', now, 'LIMIT', 0, max)
--- If Redis lost recent writes, tasks may have been claimed without a trace.
-local lost_until = tonumber(redis.call('HGET', KEY.epoch, EPOCH.noticed_at) or '') or -1
 for _, id in ipairs(due) do
   redis.call('ZREM', timers, id)
-  local key = KEY.task(id)
-  local task = HMGET(key, TASK.state, TASK.due_at, TASK.priority, TASK.confirmed_due_at)
-  if task.state == 'retrying' and task.due_at then
-    -- This retry should have returned from the broker by now. The relay (due.lua) publishes it again: immediately if it
-    -- was never published or its claim was lost, and otherwise only if it is not in its queue. 0.5 marks a confirmed
-    -- message (rules/outbox.ts).
-    local is_confirmed = task.confirmed_due_at == task.due_at
-    local may_have_lost_claim = tonumber(task.due_at) <= lost_until + EARLY_MS
-    local is_sent = is_confirmed and not may_have_lost_claim
-    store_waiting(id, 'ready', TASK.ready_at, now)
-    redis.call('ZADD', KEY.ready(task.priority), is_sent and now + 0.5 or now, id)
-  elseif task.state == 'scheduled' or task.state == 'retrying' then
-    make_ready(id, ready)
-  end
+  local task = read_task(id)
+  if task.state == 'scheduled' or task.state == 'retrying' then make_ready(id, ready, task) end
 end
 local parents = redis.call('ZRANGEBYSCORE', releasing, '-inf', now, 'LIMIT', 0, 50)
 local budget = max - #due
@@ -74,6 +58,7 @@ for _, id in ipairs(redis.call('ZRANGEBYSCORE', KEY.suspended, '-inf', now, 'LIM
   if budget <= 0 then break end
   budget = budget - 1 - lazy.suspended.check_suspended(id, ready)
 end
+if assigns == '1' then lazy.assign_all(ready) end
 policies.flush()
 local wait = ms_until_first(timed)
 local more = #due >= max or wait == 0 or ms_until_first(polled) == 0

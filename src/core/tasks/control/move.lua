@@ -22,16 +22,13 @@ local function move(given)
   if not is_as_selected(task, states, seen) then return { 'changed' } end
   if redis.call('GET', KEY.body(id)) ~= judged_body then return { 'changed' } end
   if can_expire(task) then return { 'expiring' } end
-  if state == 'ready' or task.queued_for then
+  if state == 'ready' and not task.listed_in or task.queued_for then
     mark_spare(id, task)
     redis.call('HINCRBY', KEY.leftovers, task.capability, 1)
   end
 
   -- Its positions at limits and locks are named after its capability, which may also declare limits.
-  if state == 'ready' then
-    redis.call('ZREM', KEY.ready(task.priority), id)
-    release_reservation(id, task)
-  end
+  if state == 'ready' then redis.call('ZREM', KEY.ready(task.priority), id) end
   if task.listed_in then unlist(id, task) end
   if task.limit then lazy.limits.leave_limit(id, task.limit, state) end
   if task.locks then lazy.task_locks.leave_all(id, task) end

@@ -52,9 +52,8 @@ function priorityAnswer(reply: Reply): PriorityAnswer {
   const [outcome, ...rest] = reply as [PriorityAnswer['outcome'], ...Reply[]];
   if (outcome === 'refused') return { outcome, state: rest[0] as string };
   if (outcome !== 'set') return { outcome };
-  const [previous, capability, ready, delayed] = rest as [PriorityClass, string, Reply, 0 | [Reply, number]];
-  const answer = { outcome, previous, capability, ready: readyTasks(ready) };
-  return delayed === 0 ? answer : { ...answer, delayed: { task: readyTask(delayed[0]), afterMs: delayed[1] } };
+  const [previous, capability, ready] = rest as [PriorityClass, string, Reply];
+  return { outcome, previous, capability, ready: readyTasks(ready) };
 }
 
 /** The reply of approve.lua. */

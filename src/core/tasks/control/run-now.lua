@@ -4,7 +4,6 @@
 -- Its reply: {"done", {tasks that are now ready}} | {"changed"}; see BacklogAnswer
 
 -- @include core/queue/task/prelude
--- @include core/queue/deliver/old-messages
 -- @include core/queue/graph/cancellation/as-selected
 -- @include core/queue/task/calls
 
@@ -24,14 +23,9 @@ local function run_now(given)
   local task = read_task(id)
   if task.state ~= 'scheduled' and task.state ~= 'retrying' or is_open(id) then return { 'changed' } end
   if not is_as_selected(task, states, seen) then return { 'changed' } end
-  if task.state == 'retrying' and task.due_at then
-    -- Its message still returns from the delay ladder.
-    mark_spare(id, task)
-  end
   if task.not_before and can_expire(task) then advance_expiry(id, task) end
   redis.call('ZREM', KEY.timers, id)
   redis.call('HDEL', KEY.task(id), TASK.not_before)
-  if task.listed_in then unlist(id, task) end
 
   local ready = {}
   make_ready(id, ready, task)

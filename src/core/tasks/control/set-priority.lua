@@ -1,10 +1,10 @@
 -- Moves a waiting task to another class. It keeps its age.
 --
--- A message cannot be taken out of RabbitMQ. The task gets a new one, and claim.lua drops the old one.
+-- A message cannot be taken out of RabbitMQ. A task that has one gets another, and claim.lua drops the old one.
 --
 -- ARGV[4..]: id, class
 -- Reply:
---   {"set", previous class, capability, {tasks that are now ready}, {ready task, ms until its retry is due} | 0}
+--   {"set", previous class, capability, {tasks that are now ready}}
 --   {"refused", state}: it is running or has ended
 --   {"unknown"}
 
@@ -18,8 +18,7 @@ local state, previous = task.state, task.priority
 if state == 'running' or state == 'completed' or state == 'dead' or state == 'cancelled' then
   return { 'refused', state }
 end
-if class == previous then return { 'set', tonumber(previous), task.capability, {}, 0 } end
-local is_delayed = state == 'retrying' and task.due_at
+if class == previous then return { 'set', tonumber(previous), task.capability, {} } end
 
 local function store_class()
   task.priority = class
@@ -33,20 +32,20 @@ local function store_class()
   end
 end
 
-local ready, delayed = {}, 0
+local ready = {}
 if state == 'ready' and task.withheld_by then
   redis.call('ZREM', KEY.ready(previous), id)
   store_class()
   lazy.gates.withhold(id, task, task.withheld_by)
 elseif state == 'ready' then
   redis.call('ZREM', KEY.ready(previous), id)
-  redis.call('HINCRBY', KEY.leftovers, task.capability, 1)
-  release_reservation(id, task)
+  if not task.listed_in then redis.call('HINCRBY', KEY.leftovers, task.capability, 1) end
   store_class()
   -- A task that becomes less urgent must let the tasks that wait at its limits go first.
   if not task.limit or lazy.limits.invite_again(id, task, tonumber(class) > tonumber(previous)) then
     place_ready(id, task, ready)
   else
+    if task.listed_in then unlist(id, task) end
     store_waiting(id, 'limited')
   end
 elseif state == 'limited' and task.limit then
@@ -57,13 +56,8 @@ elseif state == 'limited' and task.limit then
   if lazy.limits.wait_again(id, task, waited_at) then place_ready(id, task, ready) end
 else
   store_class()
-  if is_delayed then
-    redis.call('HDEL', key, TASK.confirmed_due_at)
-    enlist(id, task, task.due_at, true)
-    delayed = { describe(id, task), math.max(0, task.due_at - now) }
-  end
 end
 lazy.backlog.update(id)
 policies.admit(BUDGET, ready)
 flush_notices()
-return { 'set', tonumber(previous), task.capability, ready, delayed }
+return { 'set', tonumber(previous), task.capability, ready }

@@ -22,11 +22,13 @@ export interface BacklogAnswer {
 }
 
 export type PriorityAnswer =
-  /** The caller must dispatch `ready`, and publish `delayed`, the new message of a retry, for when it is due. */
-  | ({ readonly outcome: 'set'; readonly previous: PriorityClass; readonly capability: string } & Pick<
-      SettleAnswer,
-      'ready' | 'delayed'
-    >)
+  /** The caller must dispatch `ready`. */
+  | {
+      readonly outcome: 'set';
+      readonly previous: PriorityClass;
+      readonly capability: string;
+      readonly ready: readonly ReadyTask[];
+    }
   /** The task is running or has ended. */
   | { readonly outcome: 'refused'; readonly state: string }
   | { readonly outcome: 'unknown' };

@@ -6,7 +6,7 @@ import { PRIORITIES, type PriorityClass } from '../../../base/priority.js';
 import type { Values } from '../../../base/redis/fields.js';
 import type { RUN, TASK } from '../../policies/keys.js';
 import { viewUses } from '../../policies/limits/uses.js';
-import { readTags } from '../../policies/routing/names.js';
+import { readTags } from '../../queue/routing/names.js';
 import type { RunningAttempt } from '../../queue/attempt/store.js';
 import { isConfirmed } from '../../queue/deliver/rules/outbox.js';
 import { pathOf, rootOfTask } from '../../queue/task/lineage.js';
@@ -101,7 +101,7 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     started_at: iso(fields.started_at),
     suspended_at: iso(fields.suspended_at),
     finished_at: iso(fields.finished_at),
-    // A retry waits in RabbitMQ until due_at. Its timer is 2 s later, in case the message does not come back.
+    // Release 0.7 set the timer of a retry 2 s later than its due_at.
     due_at: iso(state === 'suspended' ? fields.resumes_at : state === 'retrying' ? (fields.due_at ?? dueAt) : dueAt),
     deadline_at: iso(fields.deadline_at),
     traceparent: fields.traceparent,

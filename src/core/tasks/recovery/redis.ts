@@ -46,8 +46,8 @@ export function taskRepairs(connection: TaskConnection) {
       }
     },
 
-    async repair({ id, holder, agent, unique, slot, line, dependency, ...is }) {
-      const args = [id, holder ?? '', agent ?? '', dependency ?? '', is.redispatch === true ? 1 : 0, unique ?? ''];
+    async repair({ id, holder, unique, slot, line, dependency, ...is }) {
+      const args = [id, holder ?? '', dependency ?? '', is.redispatch === true ? 1 : 0, unique ?? ''];
       args.push(slot ?? '', line ?? '', is.letter === true ? 1 : 0);
       const [done, ready] = (await execute(scripts.repair, args)) as [string[], Reply];
       if (is.indexes === true && (await reindex(connection, [id])) > 0) done.push('indexes');

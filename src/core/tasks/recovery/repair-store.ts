@@ -11,8 +11,6 @@ export interface RepairRequest {
   readonly id: string;
   /** An instance that may be listed as running it. */
   readonly holder?: string;
-  /** An agent that may have a slot reserved for it. */
-  readonly agent?: string;
   /** The digest of a unique key that it may hold. */
   readonly unique?: string;
   /** A limit at which it may hold a slot. */

@@ -4,7 +4,6 @@
 -- ARGV[4..]; all but the id describe the caller's finding, and are otherwise '' or 0:
 --   id
 --   holder_seen: instance that appears to run it
---   agent_seen: agent that appears to have a slot reserved for it
 --   dependency: task that does not appear to list it as a dependent
 --   redispatch: 1: its message is missing and must be sent immediately
 --   unique: digest of a unique key that it appears to hold
@@ -14,9 +13,10 @@
 -- Reply: {what was repaired}, {the task, if it is now ready}
 
 -- @include core/queue/task/prelude
+-- @include core/queue/attempt/unasked
 
-local id, holder_seen, agent_seen, dependency = unpack(ARGV, 4, 7)
-local redispatch, unique, limit_seen, line_seen, no_letter = unpack(ARGV, 8, 12)
+local id, holder_seen, dependency = unpack(ARGV, 4, 6)
+local redispatch, unique, limit_seen, line_seen, no_letter = unpack(ARGV, 7, 11)
 local task = read_task(id)
 local state = task.state
 local run, own_key = split(id)
@@ -59,6 +59,11 @@ for class = 0, 3 do
   put('ready', index, at)
 end
 
+if state == 'ready' and task.listed_in and not redis.call('ZSCORE', KEY.pickList(task.listed_in), id) then
+  place_ready(id, task, ready)
+  record_repair('list')
+end
+
 local timers = KEY.timers
 if state == 'scheduled' then
   put('timers', timers, tonumber(task.not_before or '') or score(timers) or now)
@@ -76,18 +81,11 @@ if holder and redis.call('SADD', KEY.held(holder), id) == 1 then record_repair('
 if holder_seen ~= '' and holder_seen ~= holder and redis.call('SREM', KEY.held(holder_seen), id) == 1 then
   record_repair('held')
 end
-if
-  agent_seen ~= ''
-  and not (state == 'ready' and task.reserved_agent == agent_seen)
-  and redis.call('SREM', KEY.reserved(agent_seen), id) == 1
-then
-  record_repair('reserved')
-end
 
 local deadlines, ends = KEY.deadlines, nil
 if state and not over then
   ends = tonumber(task.deadline_at or '')
-  if state == 'running' and task.timeout then
+  if state == 'running' and task.timeout and not is_unasked(task) then
     local attempt_ends = score(deadlines) or (tonumber(task.started_at or '') or now) + tonumber(task.timeout)
     ends = ends and math.min(attempt_ends, ends) or attempt_ends
   end

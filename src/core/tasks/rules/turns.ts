@@ -42,8 +42,8 @@ export function nextTurn(
 }
 
 /**
- * Restores a turn that started nothing, because its message was spare. Otherwise each such message would cost the task
- * behind it a whole round. Other turns may have been taken since.
+ * Restores a turn that started nothing, because its pick found no task. Otherwise each such pick would cost its class
+ * a whole round. Other turns may have been taken since.
  */
 export function withTurnRestored({ classes, startedRuns }: Turns, turn: Turn): Turns {
   const { classes: earlier, startedRuns: earlierRuns } = turn.before;

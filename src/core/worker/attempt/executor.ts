@@ -27,7 +27,6 @@ import type { Suspension } from '../../workflows/engine/host.js';
 import { isOutage, throughOutages } from '../../workflows/engine/outage.js';
 import { needsDatabase, outageRefusal } from '../../workflows/histories/needs-database.js';
 import type { Offer } from '../capability.js';
-import type { Slot } from '../intake/slots.js';
 import type { WorkflowCache } from '../intake/workflow-cache.js';
 import { Attempt, type AttemptDeps } from './attempt.js';
 import { keepLocksUntil } from './keep-locks.js';
@@ -60,8 +59,6 @@ export interface Executed {
  * keep the whole attempt alive until the next full collection.
  */
 export interface Runner {
-  /** The capabilities of dependents that this agent may run next, if the slot is still free. */
-  mayTakeNext(): readonly string[] | undefined;
   /** Takes a cached attempt out of the agent's tasks, until the returned function is called. */
   onCached(end: Suspension): () => void;
 }
@@ -356,7 +353,7 @@ export class Executor {
         await resources.calls?.failures.keep(() => this.#lifetime.isAbandoned);
       if (resources.chunks !== undefined)
         await resources.chunks.close(end.kind === 'suspended' && !resources.keepsChunks);
-      const ended = new Ended(this, this.#offered.slot, this.#lifetime, this.#deps);
+      const ended = new Ended(this, this.#lifetime, this.#deps);
       return await settleAttempt(this.#deps, ended, end);
     } catch (error) {
       reportFailure(this.#deps.emitter, 'settle', error);
@@ -385,11 +382,9 @@ class Ended implements EndedAttempt {
   readonly isWorkflow: boolean;
   readonly hasCalledHandler: boolean;
   readonly span: string | undefined;
-  readonly #executor: Executor;
-  readonly #slot: Slot;
   readonly #lifetime: Lifetime;
 
-  constructor(executor: Executor, slot: Slot, lifetime: Lifetime, deps: ExecutorDeps) {
+  constructor(executor: Executor, lifetime: Lifetime, deps: ExecutorDeps) {
     const { attempt } = executor;
     this.id = attempt.id;
     this.capability = attempt.capability;
@@ -407,13 +402,7 @@ class Ended implements EndedAttempt {
     this.isWorkflow = executor.isWorkflow;
     this.hasCalledHandler = attempt.hasCalledHandler;
     this.span = executor.span;
-    this.#executor = executor;
-    this.#slot = slot;
     this.#lifetime = lifetime;
-  }
-
-  takeNext(): readonly string[] | undefined {
-    return this.#slot.isSpare() ? this.#executor.runner.mayTakeNext() : undefined;
   }
 
   shouldRetry(): boolean {

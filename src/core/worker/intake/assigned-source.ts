@@ -8,9 +8,9 @@ import { assignedTopology } from '../../../base/bus/topology.js';
 import { toClass } from '../../../base/priority.js';
 import { type Cancel, sleep } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
-import { nextGrantedTask } from '../../queue/attempt/claim.js';
+import { assignedTask } from '../../queue/attempt/claim.js';
 import type { ClaimedTask } from '../../queue/attempt/claimed.js';
-import { type AssignedTask, decodeTasks } from '../../queue/deliver/assigned/message.js';
+import { decodeTasks } from '../../queue/deliver/assigned/message.js';
 import { LocalWork } from './local-tasks.js';
 import type { Scheduler } from './scheduler.js';
 
@@ -55,7 +55,7 @@ export class AssignedSource {
     if (config.MUSTER_ASSIGN === 'off') return;
     mailbox.add({ onAssigned: (message) => this.#receive(decodeTasks(message)) });
     this.#subscriptions = [
-      assigned.useAgent((tasks) => this.#receive(tasks.map(claimedOf))),
+      assigned.useAgent((tasks) => this.#receive(tasks.map(assignedTask))),
       ports.bus.onState(() => this.updateOpenings()),
     ];
     void this.#open();
@@ -170,5 +170,3 @@ export class AssignedSource {
     for (const cancel of this.#subscriptions) cancel();
   }
 }
-
-const claimedOf = (task: AssignedTask): ClaimedTask => nextGrantedTask({ task, grant: task.assigned.grant });

@@ -1,5 +1,5 @@
 // An agent may hold a grant for a task that it will not start, for example because it is stopping. It declines the
-// task, which returns to its queue. A declined claim does not count as an attempt.
+// task, which becomes ready again. A declined claim does not count as an attempt.
 
 import type { Delivery } from '../../../base/bus/port.js';
 import type { CoreInstance } from '../../instance.js';

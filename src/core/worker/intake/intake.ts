@@ -5,8 +5,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { inBackground } from '../../../base/async/service.js';
 import { toClass } from '../../../base/priority.js';
-import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
+import { shelveTask } from '../../queue/attempt/claim.js';
 import type { ExecutorDeps } from '../attempt/executor.js';
 import type { Offer } from '../capability.js';
 import { AssignedSource } from './assigned-source.js';
@@ -61,7 +61,6 @@ export class Intake {
   readonly #lent: LentSlots;
   /** A handler that lends its slot starts the next one, which must not inherit its locks, callbacks or other state. */
   readonly #inOwnContext = AsyncLocalStorage.snapshot();
-  #offPicks: Cancel | undefined;
   #isFilling = false;
   #isUpdateDue = false;
 
@@ -122,6 +121,7 @@ export class Intake {
       agentName,
       attempt,
       ackAfterMs,
+      onRetry: (inMs) => this.#picks.expectRetry(inMs),
     });
     const followQueues = (): void => {
       this.#queues.configure();
@@ -156,9 +156,8 @@ export class Intake {
     });
     scheduler.on('work', update);
     scheduler.on('demand', () => this.#queues.fetchSoon());
-    scheduler.on('contended', () => this.#picks.refresh());
-    scheduler.on('picked', () => this.#picks.recount());
     scheduler.on('busy', options.onBusy);
+    scheduler.on('capabilities', () => void this.#picks.recount());
     scheduler.on('settings', () => {
       this.#queues.configure();
       this.#assigned.updateOpenings();
@@ -198,6 +197,7 @@ export class Intake {
     this.#queues.update();
     for (const work of this.#scheduler.takeSurplus())
       inBackground(this.#instance.emitter, 'decline', this.#giveBack(work));
+    for (const work of this.#scheduler.takeToShelve()) void this.#shelve(work);
     this.#lent.changed();
   }
 
@@ -211,6 +211,15 @@ export class Intake {
     if (work.foundNoTask) this.#scheduler.restoreTurn(work);
     else this.#scheduler.taskEnded(work.priority);
     slot.free();
+  }
+
+  /** Never rejects. */
+  async #shelve(work: LocalWork): Promise<void> {
+    this.#tasks.remove(work);
+    const claimer = { holder: this.#instance.id, isOver: () => this.#scheduler.isStopped };
+    await shelveTask(this.#instance, work.delivery!, claimer);
+    await this.#picks.recount();
+    this.#scheduler.shelved(work);
   }
 
   async #giveBack(work: LocalWork): Promise<void> {
@@ -228,10 +237,9 @@ export class Intake {
 
   /** Begins to read the queues. */
   async start(): Promise<void> {
-    this.#offPicks = this.#instance.outcomes.onPicks(() => void this.#picks.read());
     if (this.releaseWatch !== undefined) await this.releaseWatch.start();
     if (this.lazy !== undefined) await this.lazy.start();
-    await Promise.all([this.#picks.read(), this.#queues.start()]);
+    await Promise.all([this.#picks.start(), this.#queues.start()]);
   }
 
   /** Begins to accept assigned tasks, and starts the runner's background checks. */
@@ -267,7 +275,7 @@ export class Intake {
     this.openCapabilities.stop();
     this.#verifier.close();
     this.lazy?.stop();
-    this.#offPicks?.();
+    this.#picks.stop();
     await Promise.all([this.stop(), this.#assigned.close(), this.releaseWatch?.stop()]);
   }
 

@@ -4,14 +4,14 @@
 //   message, slot free:     waiting -> claiming ----------------------+
 //   message, no slot yet:   prefetching -> prefetched -> verifying ---+-> running -> finished
 //   assigned by the store:                 prefetched -> verifying ---+
-//   granted on settlement, or picked:                    granted -----+
+//   picked:                                              granted -----+
 //
 // A task also passes through 'verifying' after 'claiming' or 'granted' if there is reason to doubt the grant.
 
 import { InFlightMap } from '../../../base/async/in-flight-map.js';
 import type { Delivery } from '../../../base/bus/port.js';
 import type { PriorityClass } from '../../../base/priority.js';
-import type { PickKind } from '../../policies/routing/pick-lists.js';
+import type { PickKind } from '../../queue/routing/pick-lists.js';
 import type { ClaimedTask } from '../../queue/attempt/claimed.js';
 import type { Turn } from '../../tasks/rules/turns.js';
 import type { Attempt } from '../attempt/attempt.js';
@@ -32,13 +32,13 @@ export class LocalWork {
   /** Set once the store has granted the task to this agent. */
   task: ClaimedTask | undefined;
   attempt: Attempt | undefined;
-  /** Set if the store chooses the task. */
-  pick: PickKind | undefined;
+  /** Set if the store chooses the task. `counts` is the version of the counts from which it was planned. */
+  pick: { readonly kind: PickKind; readonly counts: number } | undefined;
   /** Set for a cached workflow, which takes the slot itself. */
   resume: (() => void) | undefined;
   /** The turn in which it got its slot. */
   turn: Turn | undefined;
-  /** Its message was spare, or its pick found no task. */
+  /** Its pick found no task. */
   foundNoTask = false;
   /** When it began to wait for a slot, on the monotonic clock. */
   queuedAt = 0;
@@ -69,9 +69,9 @@ export class LocalWork {
     return work;
   }
 
-  static ofPick(kind: PickKind, priority: PriorityClass): LocalWork {
+  static ofPick(kind: PickKind, priority: PriorityClass, counts: number): LocalWork {
     const work = new LocalWork(priority, undefined);
-    work.pick = kind;
+    work.pick = { kind, counts };
     return work;
   }
 

@@ -1,86 +1,91 @@
-// The work that an agent takes beside its shared queues: the messages of its inbox, which it reads ahead to sort them by
-// class, the tasks in its pick lists, and its cached workflows. Part of the scheduler.
+// The work that an agent takes beside its shared queues: the tasks in its pick lists, its cached workflows, and the
+// messages of its inbox. Part of the scheduler.
+//
+// An inbox has all classes, so its messages do not wait here for a slot. One that cannot start is shelved: its task moves
+// to the agent's list. Later messages of its class follow it there until the agent has counted it, which keeps their order.
 
-import type { PriorityClass } from '../../../base/priority.js';
-import { isSubmittedBefore } from '../../../base/time/clock.js';
-import { afterPick, NO_PICKS, type PickCounts, type PickKind } from '../../policies/routing/pick-lists.js';
+import { PRIORITY_CLASSES, type PriorityClass } from '../../../base/priority.js';
+import { afterPick, NO_PICKS, type PickCounts, type PickKind } from '../../queue/routing/pick-lists.js';
 import { LocalWork } from './local-tasks.js';
 
 export class OwnWork {
   /** By class, oldest first. */
   readonly #inbox: LocalWork[][] = [[], [], [], []];
-  #size = 0;
-  picks: PickCounts = NO_PICKS;
+  /** By class: how many messages are being shelved. */
+  readonly #shelving = [0, 0, 0, 0];
+  #picks: PickCounts = NO_PICKS;
+  #version = 0;
   /** The cached workflows that can resume, oldest first. */
   readonly recalled = new Set<LocalWork>();
 
   /** By class: how many tasks that have run before wait for a slot. */
-  get started(): readonly number[] {
-    if (this.recalled.size === 0) return this.picks.started;
-    const counts = [...this.picks.started];
+  started(): number[] {
+    const counts = [...this.#picks.started];
     for (const { priority } of this.recalled) counts[priority]! += 1;
     return counts;
   }
 
-  /** The number of inbox messages that wait for a slot. */
-  get size(): number {
-    return this.#size;
+  /** By class: how many other tasks do. */
+  unstarted(): number[] {
+    return this.#inbox.map((messages, priority) => messages.length + this.#picks.new[priority]!);
   }
 
   get isEmpty(): boolean {
-    if (this.#size > 0 || this.recalled.size > 0) return false;
-    return this.picks === NO_PICKS || !this.#inbox.some((_, priority) => this.has(priority));
+    return !PRIORITY_CLASSES.some((priority) => this.has(priority));
   }
 
-  has(priority: number): boolean {
-    return this.addressed(priority) > 0 || this.started[priority]! > 0;
+  has(priority: PriorityClass): boolean {
+    const { started, new: unstarted } = this.#picks;
+    if (this.#inbox[priority]!.length > 0 || started[priority]! > 0 || unstarted[priority]! > 0) return true;
+    return this.recalled.size > 0 && this.recalled.values().some((work) => work.priority === priority);
   }
 
-  /** The pick list also has the tasks that are beyond the part of the inbox that was read. */
-  addressed(priority: number): number {
-    return Math.max(this.#inbox[priority]!.length, this.picks.addressed[priority]!);
+  /** Returns whether they may have changed. */
+  setPicks(picks: PickCounts): boolean {
+    const isSame = picks === this.#picks;
+    this.#picks = picks;
+    this.#version += 1;
+    return !isSame;
   }
 
-  /** A task whose message has expired is sent again, and must not lose its position. */
-  add(work: LocalWork): void {
-    const buffer = this.#inbox[work.priority]!;
-    const id = newTaskOf(work);
-    let at = buffer.length;
-    while (at > 0 && isSubmittedBefore(id, newTaskOf(buffer[at - 1]!))) at -= 1;
-    buffer.splice(at, 0, work);
-    this.#size += 1;
+  addMessage(work: LocalWork): void {
+    this.#inbox[work.priority]!.push(work);
   }
 
-  take(kind: PickKind, priority: PriorityClass): LocalWork {
-    const cached = kind === 'started' && [...this.recalled].find((work) => work.priority === priority);
+  /** undefined: the next task of the class is on its way to the list. */
+  take(kind: PickKind, priority: PriorityClass): LocalWork | undefined {
+    const cached = kind === 'started' && this.recalled.values().find((work) => work.priority === priority);
     if (cached) {
       this.recalled.delete(cached);
       return cached;
     }
-    if (this.picks[kind][priority]! > 0) this.picks = afterPick(this.picks, kind, priority);
-    const message = kind === 'addressed' ? this.#inbox[priority]!.shift() : undefined;
-    if (message === undefined) return LocalWork.ofPick(kind, priority);
-    this.#size -= 1;
-    return message;
+    if (this.#picks[kind][priority] === 0)
+      return this.#shelving[priority] === 0 ? this.#inbox[priority]!.shift() : undefined;
+    this.#picks = afterPick(this.#picks, kind, priority);
+    return LocalWork.ofPick(kind, priority, this.#version);
   }
 
-  /** A pick has found no task. */
-  exhausted(kind: PickKind, priority: PriorityClass): void {
-    this.picks = afterPick(this.picks, kind, priority, Number.POSITIVE_INFINITY);
+  /** A pick has found no task. Newer counts may include one that has arrived since. */
+  exhausted({ pick, priority }: LocalWork): void {
+    if (pick!.counts === this.#version) this.#picks = afterPick(this.#picks, pick!.kind, priority, Infinity);
   }
 
-  /** Removes and returns these inbox messages. */
-  evict(isSurplus: (work: LocalWork) => boolean): LocalWork[] {
-    const surplus: LocalWork[] = [];
-    for (const buffer of this.#inbox)
-      for (const work of buffer.splice(0)) (isSurplus(work) ? surplus : buffer).push(work);
-    this.#size -= surplus.length;
-    return surplus;
+  /** Removes the messages that must be shelved. `open`: by class, whether a slot is free. Call shelved() for each. */
+  takeToShelve(open: readonly boolean[]): LocalWork[] {
+    return this.#inbox.flatMap((messages, priority) => {
+      if (messages.length === 0 || (open[priority] && this.#shelving[priority] === 0)) return [];
+      this.#shelving[priority]! += messages.length;
+      return messages.splice(0);
+    });
   }
-}
 
-/** The id of the task; empty for a later attempt. */
-function newTaskOf({ delivery }: LocalWork): string {
-  const { messageId = '', headers } = delivery!.message;
-  return Number(headers['x-muster-attempt'] ?? 1) > 1 ? '' : messageId;
+  shelved({ priority }: LocalWork): void {
+    this.#shelving[priority]! -= 1;
+  }
+
+  /** Forgets the lists, and returns the messages. */
+  clear(): LocalWork[] {
+    this.#picks = NO_PICKS;
+    return this.#inbox.flatMap((messages) => messages.splice(0));
+  }
 }

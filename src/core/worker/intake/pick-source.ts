@@ -1,53 +1,89 @@
-// Tells the scheduler how many tasks wait in the agent's pick lists (docs/internals/adr/0026). Each of them also has a
-// message, or gets one from a manager, so a count that is late or fails only changes the order.
+// Tells the scheduler how many tasks wait in the agent's pick lists (docs/internals/adr/0026). It counts them when the
+// store sends a notice, and regularly in case one is lost.
 
-import { reportFailure } from '../../../base/async/service.js';
+import { repeat, reportFailure, type Service } from '../../../base/async/service.js';
+import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
+import { countPicks } from '../../queue/routing/pick.js';
+import { OVERDUE_MS, RECOUNT_MS } from '../../queue/routing/pick-lists.js';
 import type { Scheduler } from './scheduler.js';
 
-/** The lists are read again after this time, or after this many slots have become free. */
-const FRESH_MS = 20;
-const FRESH_SLOTS = 16;
+/** Retries that are due within this time of each other share a count. */
+const RETRY_GRAIN_MS = 100;
+/** The regular count is soon enough for a retry with a longer delay. */
+const MAX_EXPECTED_MS = 60_000;
 
 export class PickSource {
   readonly #instance: CoreInstance;
   readonly #agent: string;
   readonly #scheduler: Scheduler;
-  #isReading = false;
-  #readAt = Number.NEGATIVE_INFINITY;
-  #freed = 0;
+  readonly #poll: Service;
+  /** By time on the monotonic clock: the counts that follow retries of this agent. */
+  readonly #afterRetries = new Map<number, Cancel>();
+  #offNotices: Cancel | undefined;
+  /** The count in progress, and the one that follows it. */
+  #current: Promise<void> | undefined;
+  #next: Promise<void> | undefined;
 
   constructor(instance: CoreInstance, agent: string, scheduler: Scheduler) {
     this.#instance = instance;
     this.#agent = agent;
     this.#scheduler = scheduler;
+    const { ports, emitter } = instance;
+    const options = { clock: ports.clock, emitter, everyMs: RECOUNT_MS, startsWithWait: true };
+    this.#poll = repeat('picks', () => this.recount(), options);
   }
 
-  /** Call it when a slot is about to become free. */
-  refresh(): void {
-    this.#freed += 1;
-    const isFresh = this.#freed < FRESH_SLOTS && this.#instance.ports.clock.monotonic() - this.#readAt < FRESH_MS;
-    if (!isFresh) this.recount();
+  start(): Promise<void> {
+    this.#offNotices = this.#instance.outcomes.onPicks(() => void this.recount());
+    void this.#poll.start();
+    return this.recount();
   }
 
-  recount(): void {
-    if (!this.#isReading) void this.read();
+  /** Resolves once the scheduler has counts that were read after this call. Never rejects. */
+  recount(): Promise<void> {
+    if (this.#offNotices === undefined) return Promise.resolve();
+    if (this.#current === undefined) {
+      this.#current = this.#count().finally(() => {
+        this.#current = undefined;
+      });
+      return this.#current;
+    }
+    this.#next ??= this.#current.then(() => {
+      this.#next = undefined;
+      return this.recount();
+    });
+    return this.#next;
   }
 
-  /** Never rejects. */
-  async read(): Promise<void> {
-    const { ports, emitter } = this.#instance;
+  /** A count releases an overdue timer, so a retry of this agent starts soon even if no manager runs. */
+  expectRetry(inMs: number): void {
+    if (inMs > MAX_EXPECTED_MS || this.#offNotices === undefined) return;
+    const { clock } = this.#instance.ports;
+    const now = clock.monotonic();
+    const at = (Math.floor((now + inMs + OVERDUE_MS) / RETRY_GRAIN_MS) + 1) * RETRY_GRAIN_MS;
+    this.#afterRetries.getOrInsertComputed(at, () =>
+      clock.after(at - now, () => {
+        this.#afterRetries.delete(at);
+        void this.recount();
+      }),
+    );
+  }
+
+  async #count(): Promise<void> {
     if (this.#scheduler.isStopped) return;
-    this.#isReading = true;
-    this.#readAt = ports.clock.monotonic();
-    this.#freed = 0;
     try {
       const scope = { agent: this.#agent, holder: this.#instance.id, capabilities: this.#scheduler.open };
-      this.#scheduler.setPicks(await ports.tasks.countPicks(scope));
+      this.#scheduler.setPicks(await countPicks(this.#instance, scope));
     } catch (error) {
-      if (!this.#scheduler.isStopped) reportFailure(emitter, 'intake', error);
-    } finally {
-      this.#isReading = false;
+      if (!this.#scheduler.isStopped) reportFailure(this.#instance.emitter, 'intake', error);
     }
+  }
+
+  stop(): void {
+    this.#offNotices?.();
+    this.#offNotices = undefined;
+    void this.#poll.stop();
+    for (const cancel of this.#afterRetries.values()) cancel();
   }
 }

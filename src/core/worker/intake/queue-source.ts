@@ -3,7 +3,7 @@
 //   pull  Fetches one message for each free slot, in one step. An empty queue is watched instead of polled.
 //   push  Consumes from every queue with a prefetch. For short tasks, where a round trip for each would cost too much.
 //
-// The inbox is always consumed, well ahead of the slots: it has all classes, and no other agent needs its messages.
+// The inbox is always consumed: the tasks that find no slot move to the agent's list, which orders them by class.
 //
 // Pull mode has no permanent consumer with a prefetch of the slots: each task from another queue would leave a surplus
 // message here, and lowering a prefetch means cancelling the consumer.
@@ -11,7 +11,6 @@
 import { type FailureEmitter, reportFailure } from '../../../base/async/service.js';
 import { waitForAll } from '../../../base/async/wait-for-all.js';
 import type { Delivery } from '../../../base/bus/port.js';
-import { INBOX_READ_AHEAD } from '../../../base/bus/topology.js';
 import { addCount } from '../../../base/counts.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
@@ -133,7 +132,7 @@ export class QueueSource {
       if (!scheduler.accepts(queue.capability) || lazy?.isMissing(queue.queue)) return this.#set(queue, 'off') ?? [];
       if (queue.state === 'failed') return [];
       if (isInbox(queue)) {
-        const change = this.#set(queue, 'consumed', prefetch + INBOX_READ_AHEAD);
+        const change = this.#set(queue, 'consumed', Math.max(prefetch, MAX_FETCH));
         return (this.#mode === 'push' && change) || [];
       }
       if (this.#mode === 'push') return this.#set(queue, 'consumed', prefetch) ?? [];

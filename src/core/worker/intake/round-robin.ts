@@ -1,11 +1,12 @@
 // Chooses the queue of an HTTP agent's next message. core/tasks/rules/turns.ts chooses the class, and
-// whether started work goes first. Within a class, capabilities and the inbox are served round-robin.
+// whether started work goes first. Within a class, the capabilities' queues and the new tasks of the pick lists are
+// served round-robin.
 
 import type { Delivery } from '../../../base/bus/port.js';
 import { inboxQueue, taskQueue } from '../../../base/bus/topology.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { PRIORITY_CLASSES, type PriorityClass, toClass } from '../../../base/priority.js';
-import { NO_PICKS, type PickCounts, type PickKind } from '../../policies/routing/pick-lists.js';
+import { NO_PICKS, type PickCounts, type PickKind } from '../../queue/routing/pick-lists.js';
 import { decodeTask } from '../../queue/deliver/read-message.js';
 import { NEW_TURNS, nextTurn, type Turn, type Turns, withTurnRestored } from '../../tasks/rules/turns.js';
 
@@ -20,26 +21,19 @@ interface Getter<T> {
   get(queue: string): Promise<T | undefined>;
   /** The agent's pick lists, if they were read. pick() must lower the counts. */
   readonly picks?: PickCounts;
-  pick?(kind: PickKind, priority: PriorityClass): T;
+  pick?(kind: PickKind, turn: Turn): T;
 }
 
 export class RoundRobin {
-  readonly #sources: readonly Source[];
-  readonly #lacksInbox: boolean;
+  /** By class: its queues. undefined stands for the pick lists. */
+  readonly #sources: readonly (readonly (Source | undefined)[])[];
   /** By class: the index of the source to poll first. */
   readonly #nextIndex = [0, 0, 0, 0];
   #turns: Turns = NEW_TURNS;
-  /** The turns in which the inbox is read for a listed task. */
-  readonly #inboxTurns = new WeakSet<Turn>();
-  /** The turn that a more urgent message in the inbox has taken, until its class has had a pick instead. */
-  #displaced: Turn | undefined;
-  /** The turn of the latest result of get(). */
-  lastTurn: Turn | undefined;
 
-  /** `lacksInbox`: the messages of addressed tasks are in none of the sources, so those tasks are picked. */
-  constructor(sources: readonly Source[], lacksInbox = false) {
-    this.#lacksInbox = lacksInbox;
-    this.#sources = sources;
+  constructor(sources: readonly Source[]) {
+    const shared = sources.filter(({ capability }) => capability !== undefined);
+    this.#sources = PRIORITY_CLASSES.map((own) => [undefined, ...shared.filter(({ priority }) => priority === own)]);
   }
 
   /**
@@ -54,11 +48,10 @@ export class RoundRobin {
       if (turn === undefined && skipped.length > 0) throw skipped.at(-1);
       if (turn === undefined) return undefined;
       const found = turn.isStarted
-        ? queues.pick!('started', turn.class)
-        : await this.#getOther(queues, turn, paused, skipped);
+        ? queues.pick!('started', turn)
+        : await this.#getNew(queues, turn, paused, skipped);
       if (found !== undefined) {
         this.#turns = turn.after;
-        this.lastTurn = turn;
         return found;
       }
       others[turn.class] = false;
@@ -68,52 +61,23 @@ export class RoundRobin {
   /** For a turn that had no task after all. */
   restore(turn: Turn): void {
     this.#turns = withTurnRestored(this.#turns, turn);
-    if (turn === this.#displaced) this.#displaced = undefined;
   }
 
-  /** Call it for each message before its claim. A class keeps its turn if the inbox had a more urgent message. */
-  received(turn: Turn, delivery: Delivery): void {
-    if (!this.#inboxTurns.has(turn) || delivery.message.headers['x-muster-priority'] === undefined) return;
-    const priority = classOf(delivery);
-    if (priority >= turn.class) return;
-    const { p0Run } = this.#turns.classes;
-    this.restore(turn);
-    this.#displaced = turn;
-    // A P0 task waits for at most one other.
-    if (priority > 0) this.#turns = { ...this.#turns, classes: { ...this.#turns.classes, p0Run } };
-  }
-
-  /**
-   * The inbox is read in the turn of the least urgent task that is listed for it. More urgent ones are picked, since
-   * their messages may be anywhere in it.
-   */
-  async #getOther<T>(
+  async #getNew<T>(
     queues: Getter<T>,
     turn: Turn,
     paused: ReadonlySet<string>,
     skipped: MusterError[],
   ): Promise<T | undefined> {
     const priority = turn.class;
-    const { addressed } = queues.picks ?? NO_PICKS;
-    const leastUrgent = addressed.findLastIndex((count) => count > 0);
-    const readsInbox = (source: Source): boolean => priority === (leastUrgent < 0 ? source.priority : leastUrgent);
-    const sources = this.#sources.filter((source) =>
-      source.capability === undefined
-        ? readsInbox(source) || addressed[priority]! > 0
-        : source.priority === priority && !paused.has(source.capability),
-    );
+    const sources = this.#sources[priority]!;
     for (let i = 0; i < sources.length; i++) {
       const index = (this.#nextIndex[priority]! + i) % sources.length;
-      const source = sources[index]!;
-      const isInbox = source.capability === undefined;
-      const isDisplaced = isInbox && this.#displaced?.class === priority;
-      if (isDisplaced) this.#displaced = undefined;
-      const isRead = !isInbox || (readsInbox(source) && !(isDisplaced && addressed[priority]! > 0));
-      const message = isRead ? await getOrSkip(queues, source.queue, skipped) : undefined;
-      const mayPick = !isRead || (isInbox && this.#lacksInbox && addressed[priority]! > 0);
-      const found = message ?? (mayPick ? queues.pick!('addressed', priority) : undefined);
+      const source = sources[index];
+      const isOpen = source === undefined ? queues.picks?.new[priority] : !paused.has(source.capability!);
+      if (!isOpen) continue;
+      const found = source === undefined ? queues.pick!('new', turn) : await getOrSkip(queues, source.queue, skipped);
       if (found === undefined) continue;
-      if (isInbox && addressed[priority]! > 0) this.#inboxTurns.add(turn);
       this.#nextIndex[priority] = (index + 1) % sources.length;
       return found;
     }
@@ -152,8 +116,7 @@ export function classInInbox(delivery: Delivery, maxPayload: number): PriorityCl
 }
 
 /**
- * The sources of an agent's tasks: four queues for each capability, and its inbox, which has the class P1 while the
- * classes of its tasks are unknown.
+ * The sources of an agent's tasks: four queues for each capability, and its inbox, whose class means nothing.
  */
 export function sourcesOf(prefix: string, agentId: string, capabilities: readonly string[]): Source[] {
   return [

@@ -1,16 +1,16 @@
-// An agent often has more work within reach than free slots. The scheduler decides which work gets the next slot, how
-// much to fetch, and what to give back. It performs no I/O and calls neither the sources nor the runner: they read its
+// An agent often has more work within reach than free slots. The scheduler keeps that work, and applies the rule of
+// lookahead.ts to decide which gets the next slot, how much to fetch, and what to give back. It performs no I/O and calls neither the sources nor the runner: they read its
 // decisions, and its events tell them when to read again.
 
 import { EventEmitter } from 'node:events';
 import { COPY_HEADER } from '../../../base/bus/names.js';
-import { INBOX_READ_AHEAD, INBOX_TTL_MS } from '../../../base/bus/topology.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import { type Cancel, type Clock, isSubmittedBefore } from '../../../base/time/clock.js';
-import { NO_PICKS, type PickCounts } from '../../policies/routing/pick-lists.js';
+import type { PickCounts } from '../../queue/routing/pick-lists.js';
 import { isNearDeliveryLimit, isRoutable } from '../../queue/deliver/task-queues.js';
-import { NEW_TURNS, nextTurn, type Turns, withTurnRestored } from '../../tasks/rules/turns.js';
+import { withTurnRestored } from '../../tasks/rules/turns.js';
 import type { LocalTasks, LocalWork } from './local-tasks.js';
+import { chooseNext, NEW_ORDER, type Order, type Supply } from './lookahead.js';
 import { OwnWork } from './own-work.js';
 import { type DrainMode, Pace } from './pace.js';
 import { LONG_WAIT_MS, Prefetch } from './prefetch.js';
@@ -39,16 +39,14 @@ export interface SchedulerDeps {
 }
 
 interface SchedulerEvents {
-  /** next(), demand() or takeSurplus() may have a new result. */
+  /** next(), demand(), takeSurplus() or takeToShelve() may have a new result. */
   work: [];
   /** Only demand() may have a new result. */
   demand: [];
   /** The mode, the prefetch or the accepted capabilities have changed. */
   settings: [];
-  /** Several tasks may be waiting for a slot that is about to become free, so the pick lists matter. */
-  contended: [];
-  /** The agent has taken all tasks that it had counted in its pick lists. Later ones were not announced. */
-  picked: [];
+  /** The accepted capabilities have changed, and with them the agent's lists. */
+  capabilities: [];
   busy: [slots: number];
   lent: [];
 }
@@ -63,8 +61,6 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   /** Work that any agent could run, and that waits here for a slot. By class, oldest first. */
   readonly #buffers: LocalWork[][] = [[], [], [], []];
   readonly #own = new OwnWork();
-  /** By class: addressed tasks and those of the shared queues alternate. */
-  readonly #isAddressedNext = [true, true, true, true];
   readonly #surplus: LocalWork[] = [];
   readonly #paused = new Set<string>();
   #refused: readonly string[] = [];
@@ -73,7 +69,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   #grantable: readonly string[];
   /** By class: whether the queues may hold messages that have not been fetched. */
   #backlog: readonly boolean[] = [false, false, false, false];
-  #turns: Turns = NEW_TURNS;
+  #order: Order = NEW_ORDER;
   /** The backlog at the last switch to push, and when it is no longer expected, on the monotonic clock. */
   #expected: { readonly classes: readonly boolean[]; readonly until: number } | undefined;
   #isStopped = false;
@@ -100,10 +96,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
         this.#pace.setBusy(busy, this.slots.isReserved(priority));
         this.emit('busy', busy);
       },
-      onLent: () => {
-        this.#checkContention();
-        this.emit('lent');
-      },
+      onLent: () => this.emit('lent'),
       onFree: () => this.emit('work'),
     });
   }
@@ -140,11 +133,6 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     return this.#open;
   }
 
-  /** Those of them that have tasks in pick lists. */
-  get pickable(): readonly string[] {
-    return this.#own.picks.capabilities.filter((name) => this.#open.includes(name));
-  }
-
   setStopped(isStopped: boolean): void {
     this.#isStopped = isStopped;
     this.#cancelCheck?.();
@@ -176,12 +164,9 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     this.#open = this.#deps.capabilities.filter(isOpen);
     this.#grantable = this.#open.filter((name) => this.accepts(name));
     this.#evict((work) => !this.accepts(work.capability));
-    if (this.#isStopped) {
-      this.#surplus.push(...this.#own.evict(() => true));
-      this.#own.picks = NO_PICKS;
-    }
+    if (this.#isStopped) this.#surplus.push(...this.#own.clear());
     this.emit('settings');
-    this.#checkContention();
+    this.emit('capabilities');
   }
 
   // ---------------------------------------------------------------- input
@@ -192,7 +177,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     work.queuedAt = this.#deps.clock.monotonic();
     this.#mayHoldLimits ||= holdsLimits(work);
     if (!this.accepts(work.capability) || this.#wouldOvertake(work)) this.#surplus.push(work);
-    else if (isFromInbox(work)) this.#own.add(work);
+    else if (isFromInbox(work)) this.#own.addMessage(work);
     else if (isFirst) this.#buffers[work.priority]!.unshift(work);
     else this.#buffers[work.priority]!.push(work);
     this.emit('work');
@@ -223,28 +208,22 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   }
 
   setPicks(picks: PickCounts): void {
-    if (this.#isStopped || picks === this.#own.picks) return;
-    this.#own.picks = picks;
+    if (!this.#isStopped && this.#own.setPicks(picks)) this.emit('work');
+  }
+
+  /** Call it for each result of takeToShelve(), once the counts of the lists include its task. */
+  shelved(work: LocalWork): void {
+    this.#own.shelved(work);
     this.emit('work');
   }
 
-  /** Call it when a pick has found a task. */
-  picked(): void {
-    if (this.#own.isEmpty) this.emit('picked');
-  }
-
-  #checkContention(): void {
-    if (this.#buffered > 0 || !this.#own.isEmpty || this.#backlog.includes(true)) this.emit('contended');
-  }
-
-  /** Call it instead of taskEnded() for work that had no task. */
-  restoreTurn({ turn, pick, priority }: LocalWork): void {
-    if (pick !== undefined) this.#own.exhausted(pick, priority);
-    this.#turns = withTurnRestored(this.#turns, turn!);
+  /** Call it instead of taskEnded() for a pick that has found no task. */
+  restoreTurn(work: LocalWork): void {
+    this.#own.exhausted(work);
+    this.#order = { ...this.#order, turns: withTurnRestored(this.#order.turns, work.turn!) };
   }
 
   handlerEnded(priority: PriorityClass): void {
-    this.#checkContention();
     this.#settling += 1;
     this.#pace.handlerEnded(this.slots.isReserved(priority));
     if (this.mode === 'pull') this.emit('demand');
@@ -274,79 +253,47 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
    * that is not fetched yet.
    */
   next(): LocalWork | undefined {
-    const own = this.#own;
-    if (this.slots.isFull || (this.#buffered === 0 && own.isEmpty)) return undefined;
-    const others = this.slots.open(CLASSES.map((priority) => this.#hasShared(priority) || own.addressed(priority) > 0));
-    const started = own.started.map((count, priority) =>
-      count > 0 && this.slots.freeFor(priority as PriorityClass) > 0 ? count : 0,
-    );
-    if (this.#expected !== undefined && this.#expected.until <= this.#deps.clock.monotonic())
-      this.#expected = undefined;
-    const turn = nextTurn(this.#turns, started, others, this.#expected?.classes);
-    if (turn === undefined) return undefined;
-    const work = turn.isStarted ? own.take('started', turn.class) : this.#takeOther(turn.class);
+    if (this.slots.isFull || (this.#buffered === 0 && this.#own.isEmpty)) return undefined;
+    const choice = chooseNext(this.#order, this.#supply(0));
+    if (choice === undefined || choice.source === 'backlog') return undefined;
+    const { turn, source } = choice;
+    const kind = source === 'started' ? 'started' : 'new';
+    const work = source === 'buffered' ? this.#takeShared(turn.class) : this.#own.take(kind, turn.class);
     if (work === undefined) return undefined;
     work.turn = turn;
-    // The other classes do not compete for a reserved slot, and keep their place in the order.
-    const isReservedForP0 = this.slots.freeFor(1) <= 0;
-    this.#turns = isReservedForP0 ? { ...turn.after, classes: turn.before.classes } : turn.after;
+    this.#order = choice.order;
     return work;
   }
 
-  #hasShared(priority: PriorityClass): boolean {
-    return this.#buffers[priority]!.length > 0 || this.#backlog[priority]!;
+  /** One class for each free slot that needs a task from the queues, in the order in which next() will fill the slots. */
+  *demand(): Iterable<PriorityClass> {
+    // While slots turn over quickly, the next task is fetched while the result of the previous one is being stored.
+    const supply = this.#supply(this.#isTurningOver ? this.#settling : 0);
+    for (let choice = chooseNext(this.#order, supply); choice !== undefined; choice = chooseNext(choice.order, supply))
+      if (choice.source === 'backlog') yield choice.turn.class;
   }
 
-  #takeOther(priority: PriorityClass): LocalWork | undefined {
-    const isAddressed =
-      this.#own.addressed(priority) > 0 && (this.#isAddressedNext[priority]! || !this.#hasShared(priority));
-    const work = isAddressed ? this.#own.take('addressed', priority) : this.#takeShared(priority);
-    if (work !== undefined) this.#isAddressedNext[priority] = !isAddressed;
-    return work;
+  /** `soon`: how many further slots count as free. */
+  #supply(soon: number): Supply {
+    const backlog = this.#backlog;
+    if (this.#expected !== undefined && this.#expected.until <= this.#deps.clock.monotonic())
+      this.#expected = undefined;
+    return {
+      started: this.#own.started(),
+      own: this.#own.unstarted(),
+      // An assigned task is usually newer than those in the queues, which then go first.
+      buffered: this.#buffers.map((buffer, priority) => (backlog[priority] ? buffer.filter(isFromQueue) : buffer).length),
+      backlog,
+      expected: this.#expected?.classes,
+      free: this.slots.freeFor(0) + soon,
+      unreserved: this.slots.freeFor(1) + soon,
+    };
   }
 
   #takeShared(priority: PriorityClass): LocalWork | undefined {
     const buffer = this.#buffers[priority]!;
-    // In pull mode an assigned task is usually newer than those in the queues, which then go first.
     const queued = this.mode === 'pull' ? buffer.findIndex(isFromQueue) : -1;
-    if (queued < 0 && this.#backlog[priority]) return undefined;
     return queued > 0 && !precedes(buffer[0]!, buffer[queued]!) ? buffer.splice(queued, 1)[0] : buffer.shift();
-  }
-
-  /**
-   * One class for each free slot that needs a task from the queues, in the order in which next() will fill the slots.
-   */
-  *demand(): Iterable<PriorityClass> {
-    const backlog = this.#backlog;
-    const buffered = this.#buffers.map(
-      (buffer, priority) => (backlog[priority] ? buffer.filter(isFromQueue) : buffer).length,
-    );
-    const hasShared = (priority: PriorityClass): boolean => buffered[priority]! > 0 || backlog[priority]!;
-    const started = [...this.#own.started];
-    const addressed = CLASSES.map((priority) => this.#own.addressed(priority));
-    const isAddressedNext = [...this.#isAddressedNext];
-    let turns = this.#turns;
-    // While slots turn over quickly, the next task is fetched while the result of the previous one is being stored.
-    const soon = this.#isTurningOver ? this.#settling : 0;
-    let unreserved = this.slots.freeFor(1) + soon;
-    const isOpen = (priority: PriorityClass): boolean => priority === 0 || unreserved > 0;
-    for (let free = this.slots.freeFor(0) + soon; free > 0; free--) {
-      const others = CLASSES.map((priority) => isOpen(priority) && (hasShared(priority) || addressed[priority]! > 0));
-      const turn = nextTurn(turns, unreserved > 0 ? started : [started[0]!, 0, 0, 0], others);
-      if (turn === undefined) return;
-      const priority = turn.class;
-      turns = turn.after;
-      if (priority > 0) unreserved -= 1;
-      if (turn.isStarted) {
-        started[priority]! -= 1;
-        continue;
-      }
-      const isAddressed = addressed[priority]! > 0 && (isAddressedNext[priority]! || !hasShared(priority));
-      isAddressedNext[priority] = !isAddressed;
-      if (isAddressed) addressed[priority]! -= 1;
-      else if (buffered[priority]! > 0) buffered[priority]! -= 1;
-      else yield priority;
-    }
   }
 
   /** By class: whether a slot is free for it. */
@@ -394,26 +341,15 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     return this.#surplus.splice(0);
   }
 
-  /**
-   * The capabilities of which a dependent of the settling task may take over its slot; undefined if that would overtake
-   * other tasks.
-   */
-  dependentsWanted(settling: PriorityClass): readonly string[] | undefined {
-    const isIdle = this.#buffered === 0 && this.#own.isEmpty && !this.#backlog.includes(true);
-    return isIdle && !this.#isStopped && !this.#mayBeReserved(settling) ? this.#grantable : undefined;
-  }
-
-  /**
-   * Whether a task of this class may occupy a reserved slot. Other classes can fill all unreserved slots while it
-   * settles.
-   */
-  #mayBeReserved(priority: PriorityClass): boolean {
-    return priority === 0 && this.reserveP0 > 0;
+  /** Removes the messages of the inbox whose tasks must move to the agent's list. Call it after next(), too. */
+  takeToShelve(): LocalWork[] {
+    return this.#own.isEmpty ? [] : this.#own.takeToShelve(this.openClasses);
   }
 
   /** Whether tasks below P0 run or may be waiting. */
   get #hasLowerClasses(): boolean {
-    const isWaiting = (priority: PriorityClass): boolean => this.#hasShared(priority) || this.#own.has(priority);
+    const isWaiting = (priority: PriorityClass): boolean =>
+      this.#buffers[priority]!.length > 0 || this.#backlog[priority]! || this.#own.has(priority);
     return this.slots.busyBelowP0 > 0 || isWaiting(1) || isWaiting(2) || isWaiting(3);
   }
 
@@ -432,17 +368,9 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
    * Leaves push mode, even if it is configured, once a message has waited this long for a slot. Returning only that
    * message would not do: a consumer would receive it again. Keeping it would let RabbitMQ's consumer_timeout close the
    * channel repeatedly, until the waiting tasks reach the delivery limit.
-   *
-   * An old inbox message is returned. It then expires, and a manager sends its task again.
    */
   limitWait(ms: number): void {
-    const now = this.#deps.clock.monotonic();
-    const expired = this.#own.evict(({ queuedAt }) => now - queuedAt > Math.min(ms, INBOX_TTL_MS));
-    if (expired.length > 0) {
-      this.#surplus.push(...expired);
-      this.emit('work');
-    }
-    const since = now - ms;
+    const since = this.#deps.clock.monotonic() - ms;
     const isTooOld = (work: LocalWork): boolean => isFromQueue(work) && work.queuedAt < since;
     if (this.mode !== 'push' || !this.#buffers.some((buffer) => buffer.some(isTooOld))) return;
     this.#pace.stalled();
@@ -452,21 +380,14 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
   /** Whether the passing of time alone can change a decision. */
   #needsCheck(): boolean {
     if (this.#isStopped) return false;
-    if (this.#mayMissP0) return true;
     if (this.mode === 'push')
       return this.#deps.drain === 'auto' ? this.#buffered > 0 : this.#deps.tasks.count('prefetched') > 0;
     const isAwaitingSlot = !this.openClasses[3] && this.expectsFreeSlot;
     return isAwaitingSlot || this.#buffers.some((buffer) => buffer.some(isWantedElsewhere));
   }
 
-  /** A reserved slot is free, but the inbox may deliver no more messages. Only the pick list then shows a P0 task. */
-  get #mayMissP0(): boolean {
-    return this.#own.size >= INBOX_READ_AHEAD / 2 && this.slots.freeFor(0) > 0;
-  }
-
   #check(): void {
     this.#cancelCheck = undefined;
-    if (this.#mayMissP0) this.emit('contended');
     const now = this.#deps.clock.monotonic();
     if (this.mode === 'pull') {
       const { expectsFreeSlot } = this;

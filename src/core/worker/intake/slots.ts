@@ -14,12 +14,8 @@ export interface SlotsDeps {
   readonly onFree: () => void;
 }
 
-/** The slot of a task, and then of each successor that the store grants when the previous task settles. */
+/** The slot of a task. */
 export interface Slot {
-  /** Whether a successor may use this slot: it is not lent, and nothing else waits for a slot. */
-  isSpare(): boolean;
-  /** Passes the slot to a task of this class. */
-  reassign(priority: PriorityClass): void;
   /**
    * Makes the slot available to other tasks. A pending back() resolves without a slot, because the handler is waiting
    * again.
@@ -107,14 +103,6 @@ export class Slots {
       this.#count(current, 1);
     };
     const slot: Slot = {
-      isSpare: () => !isLent && !this.isWantedBack,
-      reassign: (priority) => {
-        const change = Number(priority > 0) - Number(current > 0);
-        current = priority;
-        if (isLent) return;
-        this.#busyBelowP0 += change;
-        if (change < 0) this.#offerFreeSlots();
-      },
       lend: () => {
         stopWaiting();
         if (isLent) return;

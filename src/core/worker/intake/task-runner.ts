@@ -8,15 +8,14 @@ import { RETRY_DELAY_MS, reportAndWait, untilStored } from '../../../base/async/
 import { inBackground, repeat, reportFailure, type Service } from '../../../base/async/service.js';
 import type { Delivery } from '../../../base/bus/port.js';
 import { isStoreOutage } from '../../../base/errors/store-outage.js';
-import { toClass } from '../../../base/priority.js';
 import { isRecording, isTracing, SpanSeries } from '../../../base/telemetry/tracing.js';
 import { sleep } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
 import { isLeftToOtherRelease } from '../../policies/releases/other-release.js';
-import { pickTask } from '../../policies/routing/pick.js';
-import type { PickKind } from '../../policies/routing/pick-lists.js';
+import { pickTask } from '../../queue/routing/pick.js';
+import type { PickKind } from '../../queue/routing/pick-lists.js';
 import { tenantLimitKey } from '../../ports/tenants/contract.js';
-import { type Claimer, claimTask, nextGrantedTask, readTask } from '../../queue/attempt/claim.js';
+import { type Claimer, claimTask, readTask } from '../../queue/attempt/claim.js';
 import type { ClaimedTask, TaskToClaim } from '../../queue/attempt/claimed.js';
 import { graceMsOf } from '../../queue/attempt/grace.js';
 import { dispatchReleased, hasReleased } from '../../queue/attempt/settle.js';
@@ -51,6 +50,8 @@ export interface TaskRunnerDeps {
   readonly agentName: string;
   readonly attempt: ExecutorDeps;
   readonly ackAfterMs: number | undefined;
+  /** Called when an attempt has failed or was deferred, with the time until its retry is due. */
+  readonly onRetry: (inMs: number) => void;
 }
 
 export class TaskRunner {
@@ -81,51 +82,30 @@ export class TaskRunner {
     for (const service of this.#services) void service.start();
   }
 
-  /**
-   * Runs the work, and each task that the store grants as its successor. Resolves when the slot can be freed. Never
-   * rejects.
-   */
-  async run(first: LocalWork, slot: Slot): Promise<void> {
-    const { instance, tasks, scheduler, openCapabilities, releaseWatch } = this.#deps;
-    let work: LocalWork | undefined = first;
-    let successor: LocalWork | undefined;
+  /** Resolves when the slot can be freed. Never rejects. */
+  async run(given: LocalWork, slot: Slot): Promise<void> {
+    const { instance, tasks, openCapabilities, releaseWatch, onRetry } = this.#deps;
+    const work = given.pick === undefined ? given : await this.#pick(given, given.pick.kind);
+    if (work === undefined) return;
     try {
-      if (first.pick !== undefined) {
-        work = await this.#pick(first, first.pick);
-      } else {
-        const isClaimed = first.task !== undefined;
-        const mayStart = isClaimed ? await this.#verifyPrefetched(first) : await this.#claim(first, 'claiming');
-        if (!mayStart) return;
-      }
-      while (work !== undefined) {
-        const forgotten = tasks.forgotten(work.task!.grant);
-        if (forgotten !== undefined) await this.#end(forgotten);
-        // A cancellation or the loss of the lease can overtake the response that grants the task.
-        if (this.#isDoubted(work) && !(await this.#verify(work, instance.ports.clock.monotonic()))) return;
-        if (releaseWatch !== undefined && (await this.#leavesToOtherRelease(work.task!))) return this.#decline(work);
-        const offer = await openCapabilities.offer(work);
-        if (openCapabilities.leavesToOthers(work)) return this.#decline(work);
-        const { answer, slotFree } = await this.#perform(work, slot, offer);
-        if (answer !== 'abandoned') {
-          if (answer.next !== undefined) {
-            const task = nextGrantedTask(answer.next);
-            successor = LocalWork.ofTask(task, toClass(task.message.priority));
-            tasks.set(successor, 'granted');
-            slot.reassign(successor.priority);
-            scheduler.taskEnded(work.priority);
-          }
-          if (hasReleased(answer)) await dispatchReleased(instance, answer);
-        }
-        if (slotFree !== undefined) await slotFree;
-        tasks.remove(work);
-        work = successor;
-        successor = undefined;
-      }
+      if (work.task === undefined) {
+        if (!(await this.#claim(work, 'claiming'))) return;
+      } else if (work === given && !(await this.#verifyPrefetched(work))) return;
+      const forgotten = tasks.forgotten(work.task!.grant);
+      if (forgotten !== undefined) await this.#end(forgotten);
+      // A cancellation or the loss of the lease can overtake the response that grants the task.
+      if (this.#isDoubted(work) && !(await this.#verify(work, instance.ports.clock.monotonic()))) return;
+      if (releaseWatch !== undefined && (await this.#leavesToOtherRelease(work.task!))) return this.#decline(work);
+      const offer = await openCapabilities.offer(work);
+      if (openCapabilities.leavesToOthers(work)) return this.#decline(work);
+      const { answer, slotFree } = await this.#perform(work, slot, offer);
+      if (answer !== 'abandoned' && answer.retryInMs !== undefined) onRetry(answer.retryInMs);
+      if (answer !== 'abandoned' && hasReleased(answer)) await dispatchReleased(instance, answer);
+      if (slotFree !== undefined) await slotFree;
     } catch (error) {
-      await this.#returnFailed(first.delivery, error);
+      await this.#returnFailed(work.delivery, error);
     } finally {
-      if (work !== undefined) tasks.remove(work);
-      if (successor !== undefined) tasks.remove(successor);
+      tasks.remove(work);
     }
   }
 
@@ -191,11 +171,11 @@ export class TaskRunner {
           kind,
           priority,
           agent,
-          capabilities: scheduler.pickable,
+          capabilities: scheduler.open,
+          failing: kind === 'started' ? instance.breakers.latest.of(agent) : [],
         }).catch((error) => void reportFailure(instance.emitter, 'claim', error));
     placeholder.foundNoTask = task === undefined;
     if (task === undefined) return undefined;
-    scheduler.picked();
     const work = LocalWork.ofTask(task, priority);
     tasks.set(work, 'granted');
     return work;
@@ -326,17 +306,13 @@ export class TaskRunner {
   }
 
   async #perform(work: LocalWork, slot: Slot, offer: CheckedOffer | undefined): Promise<Executed> {
-    const { tasks, scheduler, openCapabilities, attempt: attemptDeps } = this.#deps;
+    const { tasks, openCapabilities, attempt: attemptDeps } = this.#deps;
     const task = work.task!;
     openCapabilities.leave(work);
     // The message of a waiting handler must not count towards the prefetch: the awaited tasks may be behind it in the
     // queue.
     const offered = new OfferedTask(task, offer, slot, () => work.acknowledge());
-    // A pulled task shows that its queue is in use, so its dependents take their turn there.
-    const mayBypassQueue = scheduler.mode === 'push' || work.delivery === undefined;
-    const takesNext = mayBypassQueue && this.#deps.instance.config.MUSTER_ASSIGN === 'on';
     const executor: Executor = new Executor(attemptDeps, offered, {
-      mayTakeNext: () => (takesNext ? scheduler.dependentsWanted(work.priority) : undefined),
       onCached(end) {
         openCapabilities.ended(attempt, end);
         work.acknowledge();
@@ -522,10 +498,6 @@ class WorkClaimer implements Claimer {
   async onUnfit(): Promise<void> {
     const { releaseWatch, instance } = this.#deps;
     await releaseWatch?.check().catch((error) => reportFailure(instance.emitter, 'release', error));
-  }
-
-  onSpare(): void {
-    this.#work.foundNoTask = true;
   }
 
   onHeld(task: TaskToClaim, holder: string): void {

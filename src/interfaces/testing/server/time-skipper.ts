@@ -6,7 +6,7 @@ import type { MemoryWorld } from '../../../app/memory-stores.js';
 import { sleep, systemClock } from '../../../base/time/clock.js';
 import { TIMEOUT_GRACE_MS } from '../../../core/queue/timers/services.js';
 import { StoredData } from '../stored-data.js';
-import { extendLeases, extendLocks, nextStoredDeadline, releaseDueRetries, renewedLocks } from '../stored-times.js';
+import { extendLeases, extendLocks, nextStoredDeadline, renewedLocks } from '../stored-times.js';
 import type { SkippingClock } from './skipping-clock.js';
 
 /** One poll can leave work for another, so the world is idle only after several rounds without a change. */
@@ -40,7 +40,6 @@ export class TimeSkipper {
     const before = this.#taskStates();
     let isIdle = true;
     for (let round = 0; round < QUIET_ROUNDS && isIdle; round++) {
-      releaseDueRetries(this.#data);
       this.#clock.hurry();
       await sleep(systemClock, ROUND_MS);
       this.#observeWork();
@@ -92,9 +91,8 @@ export class TimeSkipper {
   #nextDeadline(): number {
     const data = this.#data;
     const now = this.#clock.now();
-    const retries = data.entries(data.keys.timers).map(({ member }) => data.task(member).due_at ?? 0);
     const timeouts = data.entries(data.keys.deadlines).map(({ score }) => score + TIMEOUT_GRACE_MS);
-    return [...retries, ...timeouts].reduce(
+    return timeouts.reduce(
       (next, at) => (at > now ? Math.min(next, at) : next),
       nextStoredDeadline(data, renewedLocks(data)),
     );

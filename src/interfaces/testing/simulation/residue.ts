@@ -35,6 +35,6 @@ export function storedResidue(data: StoredData): Record<string, number> {
     invitations: count(keys.invitations(ANY)),
     refills: count(keys.refills),
     uniques: Object.keys(data.hash(keys.uniques)).filter((digest) => !windows.has(digest)).length,
-    reserved: count(keys.reserved(ANY)),
+    listed: count(keys.pickList(ANY)),
   };
 }

@@ -71,7 +71,6 @@ export function joinAgentStores(
       });
       await router.all((store, partition) => store.setLent(instance, shares[partition]!));
     },
-    reserve: async (capability, taskId, isLost) => router.of(taskId).reserve(capability, taskId, isLost),
     async silent(afterLossMs) {
       const [known, ...more] = await router.all((store) => store.silent(afterLossMs));
       const instances = new Set(known!.map(({ instance }) => instance));

@@ -3,10 +3,11 @@
 import { CLASSES } from '../../../base/bus/names.js';
 import { sum } from '../../../base/counts.js';
 import { joinGroups } from '../../../core/policies/backlog/groups.js';
-import type { PickKind } from '../../../core/policies/routing/pick-lists.js';
-import type { Openings } from '../../../core/policies/routing/store.js';
+import type { PickKind } from '../../../core/queue/routing/pick-lists.js';
+import type { Openings } from '../../../core/queue/routing/store.js';
 import type { Settlement } from '../../../core/queue/attempt/store.js';
 import type { TaskCursor, TreePage, TreeQuery, TreeTask } from '../../../core/queue/task/lookup.js';
+import type { ReadyTask } from '../../../core/queue/task/store-types.js';
 import { isInPartitionOf } from '../../../core/queue/waits/rules/targets.js';
 import type { TaskStore } from '../../../core/stores.js';
 import type { Task } from '../../../core/tasks/contract.js';
@@ -42,6 +43,7 @@ const BY_ID = [
   'hasOrderKey',
   'history',
   'markUntrusted',
+  'messageGone',
   'once',
   'oweReply',
   'placeInOrder',
@@ -113,15 +115,18 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     settle: async (settlement) => router.of(settlement.id).settle(withoutOthers(settlement)),
     async countPicks(scope) {
       const all = await router.available((store) => store.countPicks(scope));
-      const total = (kind: PickKind) => CLASSES.map((priority) => sum(all.map((counts) => counts[kind][priority]!)));
-      const capabilities = [...new Set(all.flatMap((counts) => counts.capabilities))];
-      return { started: total('started'), addressed: total('addressed'), capabilities };
+      const total = (kind: PickKind) => CLASSES.map((priority) => sum(all.map(({ counts }) => counts[kind][priority]!)));
+      const hasOverdueTimers = all.some((answer) => answer.hasOverdueTimers);
+      return { counts: { started: total('started'), new: total('new') }, hasOverdueTimers };
     },
     async pick(request) {
-      const found = await router.upTo(1, async (store) =>
-        [await store.pick(request)].filter((one) => one !== undefined),
-      );
-      return found[0];
+      const ready: ReadyTask[] = [];
+      const [task] = await router.upTo(1, async (store) => {
+        const picked = await store.pick(request);
+        ready.push(...picked.ready);
+        return picked.task === undefined ? [] : [picked.task];
+      });
+      return { task, ready };
     },
     recount: async (request) => router.of(request.run).recount(request),
 

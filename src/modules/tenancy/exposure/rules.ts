@@ -2,7 +2,7 @@
 import { digestOf } from '../../../base/json/digest.js';
 import type { Amounts } from '../../../core/policies/budgets/contract.js';
 import { type Ranked, rankedAs } from '../../../core/policies/releases/rules.js';
-import { fittingAgents } from '../../../core/policies/routing/fitting.js';
+import { fittingAgents } from '../../../core/policies/releases/fitting.js';
 import {
   CALLER_LABEL,
   type Detail,

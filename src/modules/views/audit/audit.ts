@@ -250,13 +250,13 @@ async function concurrently<T>(items: readonly T[], action: (item: T) => Promise
   for (const some of inBatches(items, MAX_CONCURRENT_READS)) await Promise.all(some.map(action));
 }
 
-/** Whether the task was found by its record, and not through a reference from a queue, a limit or an agent. */
+/** Whether the task was found by its record, and not through a reference from a queue, a limit or an instance. */
 function isFoundByRecord({ task: _, ...namedBy }: TaskSubject): boolean {
   return Object.values(namedBy).every((value) => value === undefined);
 }
 
 function keyOf(subject: AuditSubject): string {
   if ('run' in subject) return `run ${subject.run}`;
-  const { task, holder, agent, unique, slot, line } = subject;
-  return `task ${task} ${[holder, agent, unique, slot, line].map((hint) => hint ?? '').join(' ')}`;
+  const { task, holder, unique, slot, line } = subject;
+  return `task ${task} ${[holder, unique, slot, line].map((hint) => hint ?? '').join(' ')}`;
 }

@@ -2,7 +2,7 @@
 // Quorum queue counts are up to five seconds old, and an agent may have just received a message, so a shortfall is
 // reported only if it persists after a pause.
 
-import { INBOX_READ_AHEAD, inboxQueue, rescueQueue, taskQueue, unroutedQueue } from '../../../base/bus/topology.js';
+import { inboxQueue, rescueQueue, taskQueue, unroutedQueue } from '../../../base/bus/topology.js';
 import { sleep } from '../../../base/time/clock.js';
 import { type AgentRecord, offers } from '../../../core/registry/contract.js';
 import type { AuditDeps } from './audit.js';
@@ -79,11 +79,10 @@ async function countMessages(
   ];
   let messages = own?.messages;
   for (const other of aside) messages = (messages ?? 0) + ((await bus.inspect(other))?.messages ?? 0);
-  const readAhead = agent === undefined ? 0 : INBOX_READ_AHEAD;
-  return { messages, prefetched: takers.reduce((sum, taker) => sum + prefetchedBy(taker, readAhead), 0) };
+  return { messages, prefetched: takers.reduce((sum, taker) => sum + prefetchedBy(taker), 0) };
 }
 
 /** An idle agent claims a message immediately. A busy one may have a full prefetch buffer. */
-function prefetchedBy({ in_flight, capacity }: AgentRecord, readAhead: number): number {
-  return in_flight === 0 ? 0 : readAhead + capacity + Math.min(500, Math.max(4, capacity * 2));
+function prefetchedBy({ in_flight, capacity }: AgentRecord): number {
+  return in_flight === 0 ? 0 : capacity + Math.min(500, Math.max(4, capacity * 2));
 }

@@ -63,8 +63,8 @@ export class RedisAuditStore implements AuditStore {
     if (again !== undefined) this.#clearLists();
     const seen: TaskSnapshot[] = [];
     for (const some of inBatches(subjects, BATCH)) {
-      const args = some.flatMap(({ task, holder, agent, unique, slot, line }) =>
-        [task, holder, agent, unique, slot, line].map((hint) => hint ?? ''),
+      const args = some.flatMap(({ task, holder, unique, slot, line }) =>
+        [task, holder, unique, slot, line].map((hint) => hint ?? ''),
       );
       const [now, tasks] = (await this.#run(snapshot, args)) as [string, TaskReply[]];
       const whole = tasks.map(async (reply, i): Promise<TaskSnapshot> => {
@@ -196,18 +196,12 @@ export class RedisAuditStore implements AuditStore {
 
   async #unclaimedOf(confirmed: readonly [string, number][], priority: PriorityClass): Promise<UnclaimedTask[]> {
     const pipeline = this.#redis.pipeline();
-    const { state, capability, assigned_to, least_connections, reserved_agent, requires, release } = TASK;
-    const names = [state, capability, assigned_to, reserved_agent, least_connections, requires, release].map(
-      (field) => field.stored,
-    );
+    const names = [TASK.state, TASK.capability, TASK.assigned_to, TASK.listed_in].map((field) => field.stored);
     for (const [id] of confirmed) pipeline.hmget(this.#keys.task(id), ...names);
     const records = (await withStoreErrors(() => replies(pipeline))) as (string | null)[][];
-    return records.flatMap(([state, capability, to, reserved, ...routing], i) => {
-      // The task was sent to the least loaded agent, whose slot reservation has been released. Its queue is unknown
-      // until it is dispatched again.
-      const lost = routing.some((field) => field !== null) && reserved === null && to === null;
-      if (state !== 'ready' || typeof capability !== 'string' || lost) return [];
-      const agent = to ?? reserved ?? undefined;
+    return records.flatMap(([state, capability, to, list], i) => {
+      if (state !== 'ready' || typeof capability !== 'string' || list !== null) return [];
+      const agent = to ?? undefined;
       const [id, at] = confirmed[i]!;
       return [{ id, capability, priority, confirmedAt: at - RECHECK_MS, agent }];
     });

@@ -4,7 +4,6 @@
 -- ARGV[4..], per task; '' if unknown:
 --   id
 --   holder_seen: an instance that may be running it
---   agent_seen: an agent that may have reserved a slot for it
 --   unique: digest of a unique key that it may hold
 --   limit_seen: a limit at which it may hold a slot
 --   line_seen: key suffix of a wait queue that it may be in
@@ -13,7 +12,6 @@
 --   {flags}
 --   {scores}
 --   {instances that hold it}
---   {agents with a slot reserved for it}
 --   {unique keys it holds}
 --   number of open dependencies
 --   number of dependents
@@ -27,6 +25,7 @@
 
 -- @include core/queue/task/common
 -- @include core/queue/task/run-indexes
+-- @include core/queue/attempt/unasked
 -- @lazy core/policies/locks/task-locks
 -- @lazy core/policies/limits/limits
 -- @lazy core/queue/submit/order
@@ -34,7 +33,7 @@
 -- @lazy core/policies/suspects/suspects
 -- @lazy core/queue/graph/upstream
 -- @lazy core/queue/attempt/grace
--- @lazy core/policies/routing/routes
+-- @lazy core/policies/releases/routes
 -- @lazy core/policies/releases/pins
 -- @include core/policies/backlog/groups
 
@@ -51,8 +50,8 @@ local function is_miscounted(id)
 end
 
 local answers = {}
-for i = 4, #ARGV, 6 do
-  local id, holder_seen, agent_seen, unique, limit_seen, line_seen = unpack(ARGV, i, i + 5)
+for i = 4, #ARGV, 5 do
+  local id, holder_seen, unique, limit_seen, line_seen = unpack(ARGV, i, i + 4)
   local run = split(id)
   local task = HMGET(
     KEY.task(id),
@@ -62,7 +61,6 @@ for i = 4, #ARGV, 6 do
     TASK.timeout,
     TASK.deadline_at,
     TASK.not_before,
-    TASK.reserved_agent,
     TASK.in_run,
     TASK.reason,
     TASK.unique,
@@ -88,6 +86,7 @@ for i = 4, #ARGV, 6 do
     TASK.requires,
     TASK.release,
     TASK.cached,
+    TASK.began_with,
     TASK.listed_in
   )
   local record = 0
@@ -96,10 +95,9 @@ for i = 4, #ARGV, 6 do
       task.state,
       task.priority or '',
       task.holder or '',
-      task.timeout or '',
+      not is_unasked(task) and task.timeout or '',
       task.deadline_at or '',
       task.not_before or '',
-      task.reserved_agent or '',
       task.in_run or '',
       task.reason or '',
       task.unique or '',
@@ -110,7 +108,7 @@ for i = 4, #ARGV, 6 do
       task.started_at or '',
       task.token or '',
       task.withheld_by or '',
-      is_route(task.listed_in) and redis.call('ZSCORE', KEY.pickList(task.listed_in), id) and '1' or '',
+      task.listed_in and not redis.call('ZSCORE', KEY.pickList(task.listed_in), id) and task.listed_in or '',
     }
   end
   local holder = task.holder or ''
@@ -141,11 +139,10 @@ for i = 4, #ARGV, 6 do
     scores[#scores + 1] = score(index, id)
   end
 
-  local holders, agents, uniques, slots, lines, turns = {}, {}, {}, {}, {}, {}
+  local holders, uniques, slots, lines, turns = {}, {}, {}, {}, {}
   for _, instance in ipairs({ holder, holder_seen ~= holder and holder_seen or '' }) do
     if instance ~= '' and has(KEY.held(instance), id) then holders[#holders + 1] = instance end
   end
-  if agent_seen ~= '' and has(KEY.reserved(agent_seen), id) then agents[1] = agent_seen end
   if
     unique ~= ''
     and redis.call('HGET', KEY.uniques, unique) == id
@@ -173,7 +170,6 @@ for i = 4, #ARGV, 6 do
     flags,
     scores,
     holders,
-    agents,
     uniques,
     task.cached and task.state ~= 'suspended' and 0 or redis.call('SCARD', KEY.open(id)),
     redis.call('LLEN', KEY.dependents(id)),

@@ -16,12 +16,10 @@ export interface RecordSnapshot {
   readonly timeoutMs?: number;
   readonly deadlineAt?: number;
   readonly notBefore?: number;
-  /** The agent that reserved a slot for it. */
-  readonly reserved?: string;
   /** The pause or breaker for which a ready task has no message. */
   readonly withheldBy?: string;
-  /** It waits in the list of a route, and so has no message. */
-  readonly isOnRoute?: true;
+  /** The pick list in which it should wait, and that has no entry for it. */
+  readonly lackingList?: string;
   /** The unique key that it holds until it starts or finishes. */
   readonly unique?: { readonly digest: string; readonly until: 'started' | 'finished' };
   /** The limits that it names (limits/uses.ts), and its tenant there. */
@@ -75,7 +73,6 @@ export interface TaskSnapshot {
   /** Its dead letter is about to be published. */
   readonly burying: boolean;
   readonly heldBy: readonly string[];
-  readonly reservedAt: readonly string[];
   /** Digests of the unique keys that it holds, except those held for a fixed time. */
   readonly uniques: readonly string[];
   /** Limits at which it holds a slot. */
@@ -123,7 +120,7 @@ export interface RunSnapshot {
 
 /** Something to check: a run, or a task id with the set that referenced it. */
 export type AuditSubject = TaskSubject | { readonly run: string };
-export interface TaskSubject extends Pick<RepairRequest, 'holder' | 'agent' | 'unique' | 'slot' | 'line'> {
+export interface TaskSubject extends Pick<RepairRequest, 'holder' | 'unique' | 'slot' | 'line'> {
   readonly task: string;
 }
 

@@ -11,7 +11,7 @@ import { replies } from '../../../core/tasks/queries/reading.js';
 import type { AuditSubject } from './store.js';
 
 const PAGE = 500;
-const SETS = { held: 'holder', reserved: 'agent', using: 'slot' } as const;
+const SETS = { held: 'holder', using: 'slot' } as const;
 const PARTS = ['body', 'outcome', 'open', 'after', 'dependents', 'fallen', 'history'] as const;
 
 export async function* walkAll(redis: Redis, keys: CoreKeys, run?: string): AsyncGenerator<readonly AuditSubject[]> {
@@ -76,7 +76,7 @@ async function* walkWaitQueue(redis: Redis, key: string, line: string): AsyncGen
 }
 
 /**
- * All members of an instance's, agent's or limit's set, including those with a record, which may contradict the set.
+ * All members of an instance's or limit's set, including those with a record, which may contradict the set.
  */
 async function* walkSet(
   redis: Redis,

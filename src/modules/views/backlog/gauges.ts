@@ -1,8 +1,8 @@
 // Reads the backlog for the gauges of metrics.ts.
 
 import type { Bus } from '../../../base/bus/port.js';
-import { sharesOfNewWork } from '../../../core/policies/routing/fitting.js';
-import { readTags } from '../../../core/policies/routing/names.js';
+import { sharesOfNewWork } from '../../../core/policies/releases/fitting.js';
+import { readTags } from '../../../core/queue/routing/names.js';
 import { brokerStateOf } from '../../../core/worker/outages/alarms.js';
 import type { OverviewStores } from '../overview/ports.js';
 import type { BacklogSources, Startable } from './metrics.js';

@@ -10,7 +10,7 @@ import { similarNames } from '../../../base/validation/similar-names.js';
 import { count, list } from '../../../base/wording.js';
 import { isReady as isReadyGroup, tasksIn } from '../../../core/policies/backlog/groups.js';
 import { isReady } from '../../../core/policies/releases/rules.js';
-import { readTags } from '../../../core/policies/routing/names.js';
+import { readTags } from '../../../core/queue/routing/names.js';
 import { isRunByManagers } from '../../../core/queue/task/rules/of-managers.js';
 import { type AgentRecord, isProcessOf, offeredNames, offers } from '../../../core/registry/contract.js';
 import { stateName } from '../../../core/tasks/rules/state-names.js';

@@ -8,7 +8,7 @@ import { fleetWideBreakers } from '../../../core/policies/breakers/rules.js';
 import { countLimited } from '../../../core/policies/limits/backlog.js';
 import type { LimitBacklog } from '../../../core/policies/limits/store.js';
 import { type Ranked, standingOf } from '../../../core/policies/releases/rules.js';
-import { readTags } from '../../../core/policies/routing/names.js';
+import { readTags } from '../../../core/queue/routing/names.js';
 import type { AgentRecord } from '../../../core/registry/contract.js';
 import type { Pause } from '../../../core/registry/store.js';
 import type { WhyReason } from '../tasks/contract.js';

@@ -43,14 +43,14 @@ local function count_ready(key, min, max)
 end
 
 local function count_started(list, class)
-  count_ready(KEY.pickList(list), digits(pick_band(class, true)), '(' .. digits(pick_band(class, false)))
+  count_ready(KEY.pickList(list), band_range(pick_band(class, true)))
 end
 
 -- A deferred task has started, so it is in a pick list unless a gate withholds it. A backlog of new tasks is not read.
 for _, name in ipairs(redis.call('ZRANGE', KEY.backlogGroups, '-', '(~', 'BYLEX', 'LIMIT', 0, limit)) do
   local route, class, kind = decode_group(name)
   local capability, _, _, _, _, agent = decode_route(route)
-  if kind == 'ready' then count_started(agent == '' and capability or '@' .. agent, class) end
+  if kind == 'ready' then count_started(agent == '' and capability or own_list(agent), class) end
   if kind == 'withheld' then count_ready(KEY.backlogGroup(name), '-inf', '+inf') end
 end
 for _, route in ipairs(redis.call('ZRANGE', KEY.routes, 0, limit - 1)) do

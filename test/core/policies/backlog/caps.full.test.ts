@@ -1,7 +1,7 @@
 // Runs the suites of caps in memory, on virtual time.
 import { storeReader } from '../../../../src/app/stores.js';
 import { queueOf } from '../../../../src/core/policies/backlog/waitlist/message.js';
-import { copyOf } from '../../../../src/core/queue/attempt/left-inboxes.js';
+import { copyOf } from '../../../../src/core/queue/deliver/copy.js';
 import { agent, capability } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
 import { FleetReader } from '../../../../src/modules/views/overview/read.js';

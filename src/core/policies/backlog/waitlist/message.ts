@@ -3,7 +3,7 @@
 import { hash } from 'node:crypto';
 import { addressOf, exchangeName, plainKey, waitlistExchange, waitlistQueue } from '../../../../base/bus/names.js';
 import type { IncomingMessage, OutgoingMessage } from '../../../../base/bus/port.js';
-import { copyOf } from '../../../queue/attempt/left-inboxes.js';
+import { copyOf } from '../../../queue/deliver/copy.js';
 import { subjectOf } from '../caps.js';
 import { capOf, classOf, hasRuns } from './store.js';
 

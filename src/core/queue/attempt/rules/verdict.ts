@@ -7,7 +7,6 @@
 
 import { exponentialMs } from '../../../../base/async/backoff.js';
 import { advisedMs, backoffMs, type RetryPolicy, rateLimitedMs } from '../../../../base/async/retry.js';
-import { ladderAtLeastMs, ladderMs } from '../../../../base/bus/delay-ladder.js';
 import { type ErrorRecord, isNamedIn } from '../../../../base/errors/record.js';
 import type { RetryAdvice } from '../../../../base/errors/retry-advice.js';
 import type { TaskReason } from '../../../tasks/contract.js';
@@ -175,7 +174,7 @@ function waitForRateLimit(end: Failure, about: SettleContext): Verdict | undefin
   const ms = rateLimitedMs(end, { ...policy, max_attempts }, about.rateLimited ?? 0, about.random);
   if (ms === undefined) return undefined;
   const error = { code: RATE_LIMIT_WAIT, message: end.error.message, cause: end.error };
-  return { do: 'put_off', afterMs: ladderAtLeastMs(ms), error, isRateLimited: true };
+  return { do: 'put_off', afterMs: Math.ceil(ms), error, isRateLimited: true };
 }
 
 /** `minMs`: the wait that the error asks for, which replaces the backoff. */
@@ -184,12 +183,12 @@ function retryOrDie(error: ErrorRecord, exhausted: TaskReason, about: SettleCont
   const failed = about.failedAttempts + 1;
   const maxAttempts = policy.max_attempts ?? about.maxAttempts;
   if (failed >= maxAttempts) return { do: 'die', reason: exhausted, error };
-  const afterMs = minMs === undefined ? ladderMs(backoffMs(policy, failed, about.random)) : ladderAtLeastMs(minMs);
+  const afterMs = Math.ceil(minMs ?? backoffMs(policy, failed, about.random));
   return { do: 'retry', afterMs, error };
 }
 
 /** Adds jitter of up to a quarter of the wait or 1 s, whichever is larger, so that tasks do not all return together. */
 function defer(error: ErrorRecord, waitMs: number, about: SettleContext): Verdict {
   const wait = Math.min(Math.max(0, waitMs), MAX_WAIT_MS);
-  return { do: 'put_off', afterMs: ladderAtLeastMs(wait + Math.max(1000, wait / 4) * about.random), error };
+  return { do: 'put_off', afterMs: Math.ceil(wait + Math.max(1000, wait / 4) * about.random), error };
 }

@@ -4,9 +4,7 @@ import type { Bytes } from '../../../../base/bytes.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import type { TaskMessage } from '../../../tasks/contract.js';
 import type { ClaimedTask } from '../../attempt/claimed.js';
-import type { Assignment, ReadyTask } from '../../task/store-types.js';
-
-export type AssignedTask = ReadyTask & { readonly assigned: Assignment };
+import type { AssignedTask } from '../../task/store-types.js';
 
 /** The type of the AMQP message. */
 export const ASSIGNED = 'assigned';

@@ -5,7 +5,7 @@
 // - The message is lost in transit. The agent finds that it holds an unknown task and hands it back
 //   (intake/lost-claims.ts). If the agent is gone, a manager does so.
 // - Redis loses its latest writes, including the task. No queued message exists to restore it from, so this process
-//   keeps the task until it is durable, and stores it again if it is missing.
+//   keeps the task until it is durable, and stores it again if it is missing. It does the same for a new listed task.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { nextTick } from '../../../../base/async/event-loop.js';
@@ -17,8 +17,8 @@ import type { Cancel, Clock } from '../../../../base/time/clock.js';
 import type { Emitter } from '../../../emitter.js';
 import { dispatchSpan } from '../../../spans.js';
 import type { QueueStore } from '../../task/store.js';
-import type { ReadyTask } from '../../task/store-types.js';
-import { ASSIGNED, type AssignedTask, encodeTask, encodeTasks } from './message.js';
+import type { AssignedTask, ReadyTask } from '../../task/store-types.js';
+import { ASSIGNED, encodeTask, encodeTasks } from './message.js';
 
 /** Limits per message. */
 const MAX_TASKS = 64;
@@ -44,10 +44,12 @@ export interface SenderDeps {
   readonly resubmit: (task: ReadyTask) => Promise<unknown>;
 }
 
+export const isAssigned = (task: ReadyTask): task is AssignedTask => task.assigned !== undefined;
+
 type Take = (tasks: readonly AssignedTask[]) => void;
 
 interface Kept {
-  readonly task: AssignedTask;
+  readonly task: ReadyTask;
   /** When the task was added, in ms on the monotonic clock. */
   readonly at: number;
 }
@@ -95,7 +97,12 @@ export class AssignedSender {
     const { holder } = task.assigned;
     if (this.#gathered.size === 0) nextTick(() => this.flush());
     this.#gathered.getOrInsert(holder, []).push(task);
-    this.#keep({ task, at: this.#deps.clock.monotonic() });
+    this.keep(task);
+  }
+
+  /** Keeps a task that has no message until it is durable, if this process has its body. */
+  keep(task: ReadyTask): void {
+    if (task.body !== '') this.#keep({ task, at: this.#deps.clock.monotonic() });
   }
 
   /** Sends the pending tasks. */
@@ -176,7 +183,7 @@ export class AssignedSender {
 
   #returned(messageId: string): void {
     const ids = this.#sent.get(messageId) ?? this.#sentBefore.get(messageId) ?? [];
-    this.#decline(ids.flatMap((id) => this.#kept.get(id)?.task ?? []));
+    this.#decline(ids.flatMap((id) => this.#kept.get(id)?.task ?? []).filter(isAssigned));
   }
 
   /** Makes undeliverable tasks ready again and dispatches them through their queues. */

@@ -1,10 +1,10 @@
 // The outbox score of a ready task is the time in ms of its next check by a manager. A whole number means that the
 // broker has not confirmed its message. After the confirm, the fraction is 0.5 plus the number of checks that found the
 // task unclaimed, divided by STEPS. due.lua and dispatched.lua use the same format.
+// A listed task needs no message, and counts as confirmed.
 //
 // So that checks cost little in a large backlog, DEFERRED_MS is added to the score of a task that is in a long queue, or
 // that waits in Redis without a message. backlog/deferred-checks.ts subtracts it again in time.
-import { exponentialMs } from '../../../../base/async/backoff.js';
 
 /** How long a ready task is reserved for the process that must dispatch it. After that, a manager dispatches it. */
 export const DISPATCH_MS = 2000;
@@ -20,9 +20,6 @@ export const LONG_QUEUE = 10_000;
  * messages.
  */
 export const SECOND_CHECK_MS = 6000;
-/** A reservation that its agent has not claimed expires after this time, and after twice as long each further time. */
-const RESERVATION_MS = 5000;
-export const reservationMs = (checks = 0): number => exponentialMs(RESERVATION_MS, RECHECK_MS, checks);
 /** Messages that were published within this time of each other may be claimed in either order. */
 export const REORDER_MS = 60_000;
 /** The resolution of a score's fraction. A double has enough precision for it until the year 2109. */

@@ -1,4 +1,4 @@
-// The store of learned routing. The registry records each choice of agent when it reserves a slot.
+// The store of learned routing. The task store records each choice of agent when it grants a routed task.
 
 import type { Redis } from 'ioredis';
 import { writeAll } from '../../../../base/redis/commands.js';

@@ -18,7 +18,7 @@ import { BrokerRefused, BrokerUnavailable } from '../../../../base/errors/errors
 import { errorMessage, errorRecord } from '../../../../base/errors/record.js';
 import { fieldsOfBody } from '../../../../base/json/body.js';
 import { count } from '../../../../base/wording.js';
-import { copyOf } from '../../../../core/queue/attempt/left-inboxes.js';
+import { copyOf } from '../../../../core/queue/deliver/copy.js';
 import { unpack } from '../../../../core/queue/deliver/release-0.6/unpack.js';
 import type { Survey } from './stop.js';
 import type { Fields } from './store.js';

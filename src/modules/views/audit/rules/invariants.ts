@@ -108,11 +108,6 @@ export const RULES = {
     harm: 'stray',
     repair: 'added to or removed from the list',
   },
-  reservation: {
-    invariant: 'A slot is reserved only for a ready task sent to that agent',
-    harm: 'stray',
-    repair: 'released',
-  },
   burying: {
     invariant: 'A dead letter is published only for a dead task, and not if it died because of a dependency',
     harm: 'stray',

@@ -65,8 +65,6 @@ function checkWithoutRecord(seen: TaskSnapshot): Finding[] {
     findings.push(found(seen, 'orphan', `it is in wait queue ${line}, but is not stored`, { line }));
   for (const holder of seen.heldBy)
     findings.push(found(seen, 'orphan', `it is held by ${holder}, but is not stored`, { holder }));
-  for (const agent of seen.reservedAt)
-    findings.push(found(seen, 'orphan', `a slot of ${agent} is reserved for it, but it is not stored`, { agent }));
   return findings;
 }
 
@@ -156,9 +154,10 @@ function checkPlaces(seen: TaskSnapshot, record: RecordSnapshot): Finding[] {
   return findings;
 }
 
-function checkOutbox(seen: TaskSnapshot, { state, priority, withheldBy, isOnRoute }: RecordSnapshot): Finding[] {
+function checkOutbox(seen: TaskSnapshot, { state, priority, withheldBy, lackingList }: RecordSnapshot): Finding[] {
   const at = seen.ready[priority];
-  if (state !== 'ready' || at === undefined || withheldBy !== undefined || isOnRoute) return [];
+  if (state !== 'ready' || at === undefined || withheldBy !== undefined) return [];
+  if (lackingList !== undefined) return [found(seen, 'home', `it is ready, but is not in the list '${lackingList}'`)];
   const late = !isConfirmed(at) && at > seen.now + DISPATCH_MS + CLOCK_MS;
   return late
     ? [found(seen, 'outbox', `the broker did not confirm it, and it is not due for dispatch before ${at}`)]
@@ -185,7 +184,7 @@ function checkOrder(seen: TaskSnapshot, { state }: RecordSnapshot): Finding[] {
   return orderFault === undefined ? [] : [found(seen, 'order', `it is ${state}, but ${ORDER_FAULTS[orderFault]}`)];
 }
 
-function checkHolder(seen: TaskSnapshot, { state, holder, began, reserved }: RecordSnapshot): Finding[] {
+function checkHolder(seen: TaskSnapshot, { state, holder, began }: RecordSnapshot): Finding[] {
   const findings: Finding[] = [];
   if (state === 'running' && holder === undefined) {
     findings.push(found(seen, 'lease', 'it is running, but has no holder', { next: `muster task cancel ${seen.id}` }));
@@ -199,11 +198,6 @@ function checkHolder(seen: TaskSnapshot, { state, holder, began, reserved }: Rec
   } else if (state === 'running' && !seen.leased) {
     const about = found(seen, 'lease', `${holder} is running it, but its lease is not monitored`);
     findings.push({ ...about, repair: { do: 'rescue', holder: holder! } });
-  }
-  for (const agent of seen.reservedAt) {
-    if (state === 'ready' && agent === reserved) continue;
-    const what = state === 'ready' ? `it was sent to ${reserved ?? 'no agent'}` : `it is ${state}`;
-    findings.push(found(seen, 'reservation', `a slot of ${agent} is reserved for it, but ${what}`, { agent }));
   }
   return findings;
 }

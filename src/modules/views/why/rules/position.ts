@@ -2,7 +2,7 @@
 // the fleet stays as it is, and that no more urgent work arrives.
 import { addCount, sum } from '../../../../base/counts.js';
 import type { QueuedTasks } from '../../../../core/policies/backlog/groups.js';
-import type { Requirements } from '../../../../core/policies/routing/fitting.js';
+import type { Requirements } from '../../../../core/policies/releases/fitting.js';
 import { type AgentRecord, isProcessOf, offers } from '../../../../core/registry/contract.js';
 import { DEFAULT_WEIGHTS, P0_RUN } from '../../../../core/tasks/rules/class-order.js';
 import { STARTED_RUN } from '../../../../core/tasks/rules/turns.js';

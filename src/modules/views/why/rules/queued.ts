@@ -134,7 +134,7 @@ function assignedAgent(snapshot: QueueSnapshot, id: string): Cause | undefined {
   const free = `it has ${count(agent.capacity - agent.in_flight, 'free slot')} of ${agent.capacity}`;
   return [
     'assigned_agent_next',
-    `its message is in transit to agent '${id}', the only one that may run it; ${free}`,
+    `it is on its way to agent '${id}', the only one that may run it; ${free}`,
     { attempt: task.attempt + 1 },
   ];
 }

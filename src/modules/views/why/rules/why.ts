@@ -254,14 +254,9 @@ function explainTimed(snapshot: StoredTaskSnapshot): Explained {
     ...(task.error === undefined ? {} : { error: task.error.code }),
   };
   if (dueMs < -LATE_MS && managers === 0) {
-    // A retry needs a manager only if its message was lost.
-    const managerHint =
-      task.status === 'scheduled'
-        ? 'no manager is running to release it'
-        : 'no agent took its message, and no manager is running to republish it';
     return {
       reason: 'no_manager',
-      sentence: `${what}; it was due ${formatDuration(-dueMs)} ago, but ${managerHint}${commandText(snapshot, START_MANAGER)}`,
+      sentence: `${what}; it was due ${formatDuration(-dueMs)} ago, but no manager is running to release it${commandText(snapshot, START_MANAGER)}`,
       facts,
     };
   }

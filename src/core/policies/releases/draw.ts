@@ -1,4 +1,4 @@
-// Draws the work of a canary, as `draw` in routes.lua does.
+// Draws the work of a canary, as `drawn_canary` in choice.lua does.
 import { hash } from 'node:crypto';
 
 /** From 0 to 99. A key that a canary has drawn stays with it while its percentage grows. */

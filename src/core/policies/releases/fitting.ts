@@ -1,4 +1,4 @@
-// Finds the agents that fit a task from their records, for explanations. rules.ts has the rules that the stores enforce.
+// Finds the agents that fit a task from their records, for explanations. routes.lua has the rules that the stores enforce.
 import { type AgentRecord, offers } from '../../registry/contract.js';
 import {
   couldRun,
@@ -9,10 +9,9 @@ import {
   standingOf,
   takersOf,
   takesNewWork,
-} from '../releases/rules.js';
-import type { ReleaseRecord } from '../releases/store.js';
-import { type Needs, readTags } from './names.js';
-import { hasRejected } from './rules.js';
+} from './rules.js';
+import type { ReleaseRecord } from './store.js';
+import { type Needs, readTags } from '../../queue/routing/names.js';
 
 export interface Requirements {
   readonly capability: string;
@@ -20,6 +19,9 @@ export interface Requirements {
   /** The release that the task is pinned to. */
   readonly pinnedTo?: string | undefined;
 }
+
+export const hasRejected = (release: string | undefined, { rejectedBy }: Pick<Needs, 'rejectedBy'>): boolean =>
+  release !== undefined && rejectedBy?.includes(`,${release},`) === true;
 
 /** The agents that offer the capability, and that the task may go to. They need not be ready. */
 export function fittingAgents(

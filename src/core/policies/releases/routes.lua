@@ -1,5 +1,5 @@
--- Decides which agents may run a task (docs/internals/adr/0027). A lazy module of the task and registry scripts, used as
--- lazy.routes. rules.ts has the same rules, and explains them.
+-- Decides which releases and versions may run a task (docs/internals/adr/0027). A lazy module of the task and registry scripts, used as
+-- lazy.routes. fitting.ts applies the same rules for explanations.
 --
 -- traits: { release | false, versions: ',ship=2,ship=1,', tags: ',eu,gpu,' }
 -- needs: { capability, tags, release, version, rejected_by, agent }; unset ones are false or nil. In the name of a
@@ -9,8 +9,7 @@
 
 local traits_by_instance = {}
 local function traits_of(instance)
-  traits_by_instance[instance] = traits_by_instance[instance]
-    or decode_traits(redis.call('HGET', KEY.traits, instance) or NO_TRAITS)
+  traits_by_instance[instance] = traits_by_instance[instance] or read_traits(instance)
   return traits_by_instance[instance]
 end
 
@@ -74,13 +73,6 @@ local function ready_kinds(capability, by_tags)
   return kinds
 end
 
-local function has_tags(traits, needs)
-  for tag in string.gmatch(needs.tags or '', '[^,]+') do
-    if not is_listed_in(traits.tags, tag, ',') then return false end
-  end
-  return true
-end
-
 local function has_version(traits, needs)
   return is_listed_in(traits.versions, needs.capability .. '=' .. needs.version, ',')
 end
@@ -88,13 +80,13 @@ local function has_rejected(release, needs) return release and is_listed_in(need
 
 local function is_version_offered(needs)
   for _, kind in ipairs(ready_kinds(needs.capability, needs.tags)) do
-    if has_tags(kind, needs) and has_version(kind, needs) then return true end
+    if has_tags(kind, needs.tags) and has_version(kind, needs) then return true end
   end
   return false
 end
 
 local function is_candidate(traits, needs)
-  return has_tags(traits, needs)
+  return has_tags(traits, needs.tags)
     and not has_rejected(traits.release, needs)
     and (not needs.version or has_version(traits, needs) or not is_version_offered(needs))
 end
@@ -167,15 +159,11 @@ local function needs_of_new_work(capability)
 end
 
 local function traits_fit(traits, needs)
-  if needs.release then return traits.release == needs.release and has_tags(traits, needs) end
+  if needs.release then return traits.release == needs.release and has_tags(traits, needs.tags) end
   if not is_candidate(traits, needs) then return false end
   if not traits.release or needs.agent then return true end
   local standing = standing_of(needs)
   return traits.release == standing.current or not standing.is_served and not is_held(traits, needs)
-end
-
-local function is_meant(instance, agent)
-  return redis.call('HGET', KEY.owners, instance) == agent or http_agent_of(instance) == agent
 end
 
 -- The release of an agent. Among those of its replicas, `wanted` prevails. -> name | false: it has none | nil: it is absent
@@ -194,18 +182,13 @@ local function release_at(capability, agent, wanted)
   return found
 end
 
-local function has_own_route(needs) return needs.tags or needs.release end
-
 local function fits(instance, needs)
-  if needs.fit[instance] == nil then
-    local is_for_other = needs.agent and has_own_route(needs) and not is_meant(instance, needs.agent)
-    needs.fit[instance] = not is_for_other and traits_fit(traits_of(instance), needs) or false
-  end
+  if needs.fit[instance] == nil then needs.fit[instance] = traits_fit(traits_of(instance), needs) or false end
   return needs.fit[instance]
 end
 
-local function is_shared(needs)
-  if needs.tags or needs.agent then return not has_own_route(needs) end
+local function fits_all_readers(needs)
+  if needs.tags or needs.agent then return not (needs.tags or needs.release) end
   if not (needs.release or needs.version or needs.rejected_by) then return true end
   local current, is_read = standing_of(needs_of_new_work(needs.capability)).current, false
   for _, kind in ipairs(ready_kinds(needs.capability)) do
@@ -217,25 +200,19 @@ local function is_shared(needs)
   return is_read or not needs.release
 end
 
--- -> the name of the task's route | false: it takes its usual queue
-local function route_of(task, needs)
-  return (task.least_connections and not needs.agent or not is_shared(needs)) and needs.route
+-- Whether every agent that reads the usual queue or inbox of such a task fits it.
+local function is_shared(needs)
+  if needs.is_shared == nil then needs.is_shared = fits_all_readers(needs) end
+  return needs.is_shared
 end
 
+-- `route`: a route, or a capability for its new work.
 local function needs_of_route(route)
+  if known_needs[route] then return known_needs[route] end
+  if not is_route(route) then return needs_of_new_work(route) end
   local function given(text) return text ~= '' and text end
   local capability, tags, release, version, rejected_by, agent = decode_route(route)
   return needs_like(capability, given(tags), given(release), given(version), given(rejected_by), given(agent))
-end
-
--- The routes with waiting tasks that an agent may take. `capabilities`: a set.
-local function routes_for(instance, capabilities)
-  local found = {}
-  for _, route in ipairs(redis.call('ZRANGE', KEY.routes, 0, -1)) do
-    if capabilities[decode_route(route)] and fits(instance, needs_of_route(route)) then found[#found + 1] = route end
-  end
-  table.sort(found)
-  return found
 end
 
 -- Whether another release gets the new work of a capability, so that this agent must not read its queues.
@@ -253,11 +230,7 @@ local function accepting_release(task)
   return best and not has_rejected(best.name, task) and best.name or nil
 end
 
--- The interval at which a manager dispatches the first task of each list (check-routes.lua).
-local CHECK_MS = 500
-
 return {
-  CHECK_MS = CHECK_MS,
   traits_of = traits_of,
   has_offered = has_offered,
   could_run = could_run,
@@ -270,8 +243,8 @@ return {
   needs_of_new_work = needs_of_new_work,
   standing_of = standing_of,
   fits = fits,
-  route_of = route_of,
-  routes_for = routes_for,
+  is_shared = is_shared,
+  needs_of_route = needs_of_route,
   is_superseded = is_superseded,
   accepting_release = accepting_release,
 }

@@ -2,12 +2,13 @@
 
 import { batchedOn } from '../../../base/redis/in-process.js';
 import { type Argument, loadReader, loadScript, type Reply } from '../../../base/redis/script.js';
-import { type GrantReply, grant, type ReadyReply, readyTask, readyTasks } from '../../queue/task/answers.js';
-import { BATCH, type TaskConnection } from '../../queue/task/connection.js';
-import { NO_PICKS, type PickCounts } from './pick-lists.js';
+import { readyTask, readyTasks } from '../task/answers.js';
+import { BATCH, type TaskConnection } from '../task/connection.js';
+import type { AssignedTask } from '../task/store-types.js';
+import { NO_PICKS } from './pick-lists.js';
 import type { Picked, PickRequest, RoutingStore } from './store.js';
 
-const FOLDER = 'core/policies/routing';
+const FOLDER = 'core/queue/routing';
 const scripts = {
   pick: loadScript(FOLDER, 'pick'),
   setOpenings: loadScript(FOLDER, 'set-openings'),
@@ -15,11 +16,15 @@ const scripts = {
 };
 
 export function redisRouting({ redis, execute }: TaskConnection): RoutingStore {
-  async function pickBatch(items: readonly PickRequest[]): Promise<(Picked | undefined)[]> {
+  async function pickBatch(items: readonly PickRequest[]): Promise<Picked[]> {
     const args: Argument[] = [];
     for (const { holder, kind, priority, agent, capabilities, failing = [] } of items)
       args.push(holder, kind, priority, agent, failing.join(' '), capabilities.join(' '));
-    return ((await execute(scripts.pick, args)) as Reply[]).map(picked);
+    const [ready, ...picked] = (await execute(scripts.pick, args)) as Reply[];
+    return picked.map((task, i) => ({
+      task: task === 0 ? undefined : (readyTask(task) as AssignedTask),
+      ready: i === 0 ? readyTasks(ready!) : [],
+    }));
   }
 
   return {
@@ -29,20 +34,12 @@ export function redisRouting({ redis, execute }: TaskConnection): RoutingStore {
     },
 
     async countPicks({ agent, holder = '', capabilities }) {
-      return pickCounts(await execute(scripts.countPicks, [agent, holder, ...capabilities]));
+      const reply = await execute(scripts.countPicks, [agent, holder, ...capabilities]);
+      const [isOverdue, started, unstarted] = reply as [number] | [number, number[], number[]];
+      const counts = started === undefined ? NO_PICKS : { started, new: unstarted! };
+      return { counts, hasOverdueTimers: isOverdue === 1 };
     },
 
     pick: batchedOn(redis, BATCH, pickBatch),
   };
-}
-
-function pickCounts(reply: Reply): PickCounts {
-  const [started, addressed, capabilities] = reply as [] | [number[], number[], string[]];
-  return started === undefined ? NO_PICKS : { started, addressed: addressed!, capabilities: capabilities! };
-}
-
-function picked(reply: Reply): Picked | undefined {
-  const [described, granted, ready] = reply as [] | [ReadyReply, GrantReply, Reply];
-  if (described === undefined) return undefined;
-  return { task: readyTask(described), grant: grant(described[0], granted!), ready: readyTasks(ready!) };
 }

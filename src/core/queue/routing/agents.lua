@@ -1,23 +1,29 @@
 -- Decides whether an agent may take a task, and ranks those that may (docs/internals/adr/0032). A lazy module, used as
 -- lazy.agents.
 --
--- Invariant: every grant and reservation passes refusal(), and the store selects an agent only with choose(). Slots and
+-- Invariant: every grant passes refusal(), and the store selects an agent only with choose(). Slots and
 -- the order of classes belong to the agent's scheduler.
 --
 -- `via` says how task and agent meet:
 --   'message': RabbitMQ has delivered the task to the agent
 --   'request': the agent asks for a task without a message
+--   'failing': likewise, but its latest attempts of the capability have failed
 --   'choice': the store selects the agent
 
 -- @include core/queue/task/common
 -- @include core/registry/presence
 
+-- Why a policy keeps an agent from a task, or from all tasks of a list if `task` and `via` are nil.
+-- `route`: a route | a capability, for its tasks without one | nil: the task has no needs
+-- -> 'unfit' if that lasts | a name of the policy's own | nil
+-- @hook refused(instance, route, task, via)
+
 -- A retry waits this long for an agent that has not failed it. A last attempt after two or more failures waits longer.
 local AVOID_MS, LAST_AVOID_MS = 3000, 30000
--- How many agents are read to find such an agent, and how many failed ones a task remembers.
-local MAX_PEERS, MAX_FAILED = 32, 8
+-- The agents of a larger fleet are sampled. A task remembers MAX_FAILED agents on which it has failed.
+local SAMPLE, MAX_FAILED = 32, 8
 -- Added to an agent's load, which is far smaller than each of them.
-local UNANSWERED_RANK, UNHEALTHY_RANK, FAILED_RANK = 1e4, 2e4, 4e4
+local UNHEALTHY_RANK, FAILED_RANK = 2e4, 4e4
 
 local names = {}
 -- -> the id of the agent | false: the instance is not registered
@@ -28,19 +34,9 @@ end
 
 local function shared_name_of(instance) return http_agent_of(instance) or name_of(instance) end
 
--- A replica shares the breakers of its agent, unless it is on another release.
-local function breaker_owner(instance, capability)
-  local shared = shared_name_of(instance)
-  if shared == name_of(instance) or not has_releases() then return shared end
-  local is_alike = lazy.routes.traits_of(instance).release == (lazy.routes.release_at(capability, shared) or false)
-  return is_alike and shared or name_of(instance)
-end
-
 local NORMAL, conditions, has_conditions = {}, {}, nil
 local function condition_of(instance)
-  if has_conditions == nil then
-    has_conditions = not is_unrestricted() and redis.call('EXISTS', KEY.draining, KEY.health, KEY.stalled) > 0
-  end
+  if has_conditions == nil then has_conditions = redis.call('EXISTS', KEY.draining, KEY.health, KEY.stalled) > 0 end
   local name = has_conditions and name_of(instance)
   if not name then return NORMAL end
   conditions[instance] = conditions[instance]
@@ -79,67 +75,79 @@ local function offer_of(capability, name)
   return offer and parse_offer(name, offer)
 end
 
--- Up to `count` random agents of a capability.
+local offered = {}
+-- Up to `count` random agents of a capability. Default: a sample, which is the whole of a small fleet.
 local function offering(capability, count)
-  local offers, found = redis.call('HRANDFIELD', KEY.offers(capability), count, 'WITHVALUES'), {}
+  local query = capability .. ' ' .. (count or SAMPLE)
+  if offered[query] then return offered[query] end
+  local offers, found = redis.call('HRANDFIELD', KEY.offers(capability), count or SAMPLE, 'WITHVALUES'), {}
   for i = 1, #offers, 2 do
     found[#found + 1] = parse_offer(offers[i], offers[i + 1])
   end
+  offered[query] = found
   return found
 end
 
--- `list`: names separated by spaces, the latest first | nil
-local function with_first(first, list)
-  local kept = { first }
-  for name in string.gmatch(list or '', '%S+') do
-    if name ~= first and #kept < MAX_FAILED then kept[#kept + 1] = name end
+local function is_addressee(instance, address)
+  return (name_of(instance) or address) == address or shared_name_of(instance) == address
+end
+
+local has_needs = {}
+-- Whether an agent has the tags and the address that a route names.
+local function has_traits(instance, route)
+  local query = instance .. ' ' .. route
+  if has_needs[query] == nil then
+    local _, tags, _, _, _, address = decode_route(route)
+    has_needs[query] = (address == '' or is_addressee(instance, address))
+      and (tags == '' or has_tags(read_traits(instance), tags))
   end
-  return table.concat(kept, ' ')
+  return has_needs[query]
+end
+
+-- Whether an agent may take tasks from the list of a route or of a capability.
+local function fits(instance, list)
+  return (not is_route(list) or has_traits(instance, list)) and not policies.refused(instance, list)
 end
 
 local function has_failed(instance, task) return is_listed_in(task.failed_on, instance, ' ') end
 
--- Whether the agent has let a reservation for the task expire. Only reserve.lua reads `task.unanswered`.
-local function is_unanswered(name, task) return task.reserved_agent == name or is_listed_in(task.unanswered, name, ' ') end
-
 local function record_failure(id, task)
-  redis.call('HSET', KEY.task(id), TASK.failed_on, with_first(task.holder, task.failed_on))
+  local kept = { task.holder }
+  for instance in string.gmatch(task.failed_on or '', '%S+') do
+    if instance ~= task.holder and #kept < MAX_FAILED then kept[#kept + 1] = instance end
+  end
+  redis.call('HSET', KEY.task(id), TASK.failed_on, table.concat(kept, ' '))
 end
 
 local refusal
 
 -- Whether a retry waits for an agent that has not failed it.
 local function awaits_peer(id, task)
-  local ready_at = tonumber(task.state == 'retrying' and task.due_at or task.ready_at)
   local failures = tonumber(task.failed_attempts) or 0
   local is_last = failures >= 2 and failures + 1 >= tonumber(task.max_attempts)
-  local until_at = ready_at + (is_last and LAST_AVOID_MS or AVOID_MS)
+  local until_at = task.ready_at + (is_last and LAST_AVOID_MS or AVOID_MS)
   if task.assigned_to or now >= until_at then return false end
-  for _, peer in ipairs(offering(task.capability, MAX_PEERS)) do
+  for _, peer in ipairs(offering(task.capability)) do
     if not has_failed(peer.instance, task) and not refusal(peer.instance, id, task, 'choice') then return true end
   end
   return false
 end
 
 -- Why an agent may not take a task.
--- -> a result of unavailability() | 'unfit' | 'unhealthy' | 'breaker' | 'failed' | nil: it may
+-- -> a result of unavailability() or of the hook | 'unfit' | 'unhealthy' | 'failed' | nil: it may
 function refusal(instance, id, task, via)
   local reason = unavailability(instance, via)
   if reason then return reason end
-  local address = task.assigned_to
-  if address and (name_of(instance) or address) ~= address and shared_name_of(instance) ~= address then
-    return 'unfit'
-  end
-  if has_needs(task) and not lazy.routes.fits(instance, lazy.pins.needs_of(id, task)) then return 'unfit' end
+  local address, route = task.assigned_to, required_route(id, task)
+  if address and not is_addressee(instance, address) or route and not has_traits(instance, route) then return 'unfit' end
+  reason = policies.refused(instance, route, task, via)
+  if reason then return reason end
   if task.least_connections and not address and condition_of(instance).is_unhealthy then return 'unhealthy' end
-  -- An agent applies its breaker to messages itself: it stops consuming, whereas a refused message would return.
-  local name = via ~= 'message' and has_gates() and breaker_owner(instance, task.capability)
-  if name and lazy.gates.is_blocking(task.capability .. '@' .. name) then return 'breaker' end
   if has_failed(instance, task) and awaits_peer(id, task) then return 'failed' end
 end
 
--- The best of the candidates that may take a task: one that has not failed it, then a healthy one, then one that has not
--- let a reservation expire, and then the least loaded.
+-- The best of the candidates that may take a task: one that has not failed it, then a healthy one, and then the least
+-- loaded.
 -- `load_at(candidate)`: its load relative to its slots | nil: it has no room. `turn`: rotates the order, for ties.
 -- -> the candidate and its rank, which is its load if nothing else counts against it | nil
 local function choose(candidates, id, task, load_at, turn)
@@ -151,7 +159,6 @@ local function choose(candidates, id, task, load_at, turn)
     if rank and (not best or rank < best_rank) and not refusal(instance, id, task, 'choice') then
       if has_failed(instance, task) then rank = rank + FAILED_RANK end
       if condition_of(instance).is_unhealthy then rank = rank + UNHEALTHY_RANK end
-      if task.reserved_agent and is_unanswered(candidate.name, task) then rank = rank + UNANSWERED_RANK end
       if not best or rank < best_rank then
         best, best_rank = candidate, rank
       end
@@ -162,13 +169,14 @@ local function choose(candidates, id, task, load_at, turn)
 end
 
 return {
+  SAMPLE = SAMPLE,
+  name_of = name_of,
   unavailability = unavailability,
+  fits = fits,
   refusal = refusal,
   choose = choose,
   offer_of = offer_of,
   offering = offering,
   occupied_slots = load_of,
   record_failure = record_failure,
-  is_unanswered = is_unanswered,
-  with_first = with_first,
 }

@@ -1,6 +1,4 @@
-// The strings in which the stores keep tags, traits and routes. routes.lua reads the same formats.
-import type { AgentCard, AgentRecord } from '../../registry/contract.js';
-import { releaseOf } from '../releases/rules.js';
+// The strings in which the stores keep tags and routes. route-codec.lua reads the same formats.
 
 /** What an agent must have to run a task. */
 export interface Needs {
@@ -23,20 +21,6 @@ export const writeTags = (tags: readonly string[]): string =>
   [...new Set(tags.map((tag) => encodeURIComponent(Buffer.from(tag).toString())))].sort().join(',');
 
 export const readTags = (text: string): string[] => (text === '' ? [] : text.split(',').map(decodeURIComponent));
-
-const list = (items: readonly string[]): string => ['', ...items, ''].join(',');
-
-/** '<release> <versions> <tags>', such as 'a1f3 ,ship=2,ship=1, ,eu,gpu,'. */
-export function writeTraits({ release, tags, capabilities }: AgentCard, kind: AgentRecord['kind']): string {
-  const versions = capabilities.flatMap(({ name, workflow_versions = [] }) =>
-    workflow_versions.map((version) => `${name}=${writeVersion(version)}`),
-  );
-  const written = writeTags(tags.filter((tag) => tag !== ''));
-  return `${releaseOf({ kind, release }) ?? '-'} ${list(versions)} ${list(written === '' ? [] : [written])}`;
-}
-
-/** The card of an HTTP agent may have any string as a version. */
-export const writeVersion = (version: string): string => writeTags([version]) || '%';
 
 /** The release that dispatch has chosen for the unpinned tasks of a pick list. */
 export const chosenRelease = (pickList: string | null | undefined): string | undefined =>

@@ -1,7 +1,5 @@
 -- If a manager has learned what a task costs at each agent, the cheapest agent is computed beside the least loaded one.
--- Usually it is only recorded for comparison. Where it has proved better, most tasks go to it.
-
--- @include core/queue/task/common
+-- Usually it is only recorded for comparison. Where it has proved better, most tasks go to it. Part of balance.lua.
 
 -- Maximum number of recorded choices per capability whose outcome no manager has read yet.
 local MAX_CHOICES = 100
@@ -41,17 +39,18 @@ local function cheapest(id, task, learned, load_at)
   end)
 end
 
--- -> the agent to use: the cheapest, or `best`
-local function compare_costs(id, task, best, load_at)
+-- -> the cheapest agent, if the task is among the share that goes to it | nil
+local function favorite(id, task, load_at)
   local learned = learned_for(task.capability, id)
-  if learned == 'off' then return best end
+  local share = tonumber(string.match(learned, '^%d+')) or 0
+  return share > 0 and lot_of(id, task) % 100 < share and cheapest(id, task, learned, load_at) or nil
+end
+
+-- Records which agent gets the next attempt of a task, and which would have been the cheapest.
+local function record_choice(id, task, name, load_at)
+  local learned, chosen = learned_for(task.capability, id), KEY.chosen(task.capability)
+  if learned == 'off' or redis.call('HLEN', chosen) >= MAX_CHOICES then return end
   local other = cheapest(id, task, learned, load_at)
-  local taken = other and math.random(100) <= tonumber(string.match(learned, '^%d+')) and other or best
-  local chosen = KEY.chosen(task.capability)
-  if redis.call('HLEN', chosen) < MAX_CHOICES then
-    local attempt = next_attempt(task)
-    redis.call('HSET', chosen, id .. ' ' .. attempt, taken.name .. ' ' .. (other and other.name or ''))
-    redis.call('SADD', KEY.choosing, task.capability)
-  end
-  return taken
+  redis.call('HSET', chosen, id .. ' ' .. next_attempt(task), name .. ' ' .. (other and other.name or ''))
+  redis.call('SADD', KEY.choosing, task.capability)
 end

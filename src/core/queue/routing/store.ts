@@ -1,7 +1,7 @@
 // The part of the task store that brings tasks to agents without a queue.
 
 import type { PriorityClass } from '../../../base/priority.js';
-import type { Grant, ReadyTask } from '../../queue/task/store-types.js';
+import type { AssignedTask, ReadyTask } from '../task/store-types.js';
 import type { PickCounts, PickKind } from './pick-lists.js';
 
 /** The number of directly assigned tasks that an agent accepts, per capability. */
@@ -20,7 +20,6 @@ export interface Openings {
 
 /** The pick lists of an agent: its own, and those of these capabilities. */
 export interface PickScope {
-  /** '' leaves out the agent's own list. */
   readonly agent: string;
   /** The agent's instance, which decides the routes that it fits. Default: an agent without tags and release. */
   readonly holder?: string;
@@ -31,23 +30,23 @@ export interface PickRequest extends PickScope {
   readonly holder: string;
   readonly kind: PickKind;
   readonly priority: PriorityClass;
-  /** The capabilities whose tasks are skipped, unless they have a route. */
+  /** The capabilities whose latest attempts on this agent have failed. Their retries overtake no older task. */
   readonly failing?: readonly string[];
 }
 
 export interface Picked {
-  readonly task: ReadyTask;
-  readonly grant: Grant;
-  /** The tasks for which its start made room. The caller must dispatch them. */
+  /** Unset if the agent may start none. */
+  readonly task: AssignedTask | undefined;
+  /** The tasks for which the picks made room. The caller must dispatch them. */
   readonly ready: readonly ReadyTask[];
 }
 
-/** Lets agents take tasks ahead of their messages. */
+/** Lets agents take tasks that have no message. */
 export interface RoutingStore {
   /** Records how many directly assigned tasks an agent accepts. Returns false if the instance is no longer an agent. */
   setOpenings(openings: Openings): Promise<boolean>;
-  /** Counts the listed tasks that are due. The counts may include tasks that pick() finds unable to start. */
-  countPicks(scope: PickScope): Promise<PickCounts>;
-  /** Grants the listed task of a class that has been due for longest, ahead of its message. */
-  pick(request: PickRequest): Promise<Picked | undefined>;
+  /** The counts may include tasks that pick() leaves to other agents, or finds unable to start. */
+  countPicks(scope: PickScope): Promise<{ readonly counts: PickCounts; readonly hasOverdueTimers: boolean }>;
+  /** Grants the listed task of a kind and class that has waited longest. */
+  pick(request: PickRequest): Promise<Picked>;
 }

@@ -3,7 +3,7 @@
 --
 -- An agent records in `openings` how many assigned tasks it accepts (set-openings.lua). If its tasks are short, it also
 -- buffers some beyond its slots. After a task finds no free slot, later tasks go through queues for a while, so that
--- they do not overtake it.
+-- they do not overtake it. Nor is a task assigned while a more urgent one is on its way to the agents.
 
 -- @include core/queue/task/common
 -- @include opening
@@ -13,7 +13,7 @@ local MAX_COMPARED = '32'
 
 -- By capability: { { instance =, slots =, urgent =, prefetch = }, ... }. By instance: its number of running tasks.
 local openings_of, running_on = {}, {}
--- By capability or route: ms until which its tasks go through queues.
+-- By capability: ms until which its tasks go through queues.
 local queued_until = {}
 -- How long queues are used after a task finds no free slot.
 local CROWDED_MS = 100
@@ -54,7 +54,7 @@ local function read_openings(capability)
   local is_any_closed = false
   for i = 2, #entries, 2 do
     local opening = opening_codec.decode(entries[i])
-    if not (has_releases() and lazy.routes.is_superseded(opening.instance, capability)) then
+    if lazy.agents.fits(opening.instance, capability) then
       list[#list + 1] = opening
       is_any_closed = is_any_closed or opening.urgent == 0
     end
@@ -81,34 +81,47 @@ local function load_of(agent, slots)
   return running < slots + agent.prefetch and 1 + (running - slots) / agent.prefetch or nil
 end
 
--- Whether earlier tasks of a route are waiting, or are on their way to its list.
-local has_list = {}
-local function has_backlog(route)
-  if has_list[route] == nil then has_list[route] = redis.call('EXISTS', KEY.pickList(route)) == 1 end
-  return has_list[route] or read_queued_until(route) > now
+-- By class: whether a more urgent task has become ready so recently that the agents may not know of it.
+local is_preceded = {}
+local function follows_urgent(class)
+  if is_preceded[class] == nil then
+    is_preceded[class] = false
+    for more_urgent = 0, class - 1 do
+      local recent = redis.call('ZCOUNT', KEY.ready(digits(more_urgent)), '-inf', digits(now + DISPATCH_MS + 1))
+      is_preceded[class] = is_preceded[class] or recent > 0
+    end
+  end
+  return is_preceded[class]
+end
+
+-- Whether other tasks are ahead of a task in the list that it has, or would get.
+local function is_behind(id, task)
+  local list = task.listed_in or waiting_route(id, task)
+  return list and (redis.call('ZRANGE', KEY.pickList(list), '0', '0')[1] or id) ~= id
 end
 
 -- The best agent that accepts another task of this class | nil
-local function find_free(id, task, may_buffer)
+local function find_free(id, task, may_buffer, preferred)
   local capability = task.capability
-  if not may_assign(capability) then return nil end
-  local route = policies.route(id, task)
-  if route and has_backlog(route) then return nil end
+  if not may_assign(capability) or is_behind(id, task) or follows_urgent(task.priority) then return nil end
   local function load_at(agent)
     local load = load_of(agent, task.priority == '0' and agent.urgent or agent.slots)
-    return load and (load < 1 or may_buffer) and load or nil
+    if not load or load >= 1 and not may_buffer then return nil end
+    if not preferred then return load end
+    return agent.instance == preferred and load < 1 and 0 or 1 + load
   end
   -- The time rotates the order, so that idle agents are chosen round-robin.
   local best = lazy.agents.choose(openings_of[capability], id, task, load_at, now_us % 1000000)
-  if not best then use_queues(route or capability) end
+  if not best and not task.listed_in and not waiting_route(id, task) then use_queues(capability) end
   return best and read_queued_until(capability) <= now and best or nil
 end
 
 -- Assigns a task to an agent with a free slot, and records it as held. -> the agent's instance | nil
 -- `collected`: if given, the caller must flush it with write_index('SADD', collected).
 -- `may_buffer`: the task may also go to a full agent that buffers tasks.
-local function assign(id, task, collected, may_buffer)
-  local agent = find_free(id, task, may_buffer)
+-- `preferred`: an instance that gets the task if it has a free slot | nil
+local function assign(id, task, collected, may_buffer, preferred)
+  local agent = find_free(id, task, may_buffer, preferred)
   if not agent then return nil end
   local held = KEY.held(agent.instance)
   -- Write access is checked once per agent, in a way that leaves no denial in the ACL log.

@@ -1,0 +1,105 @@
+-- Brings waiting entries of lists to the agents that have a free slot. A lazy module, used as lazy.serve_lists.
+--
+-- Most agents are only notified, and pick. A bus-only agent reads nothing but RabbitMQ, so a task leaves its list for it.
+-- The task gets a message if its queue or inbox leads to a suitable agent. Otherwise it is assigned to the agent, whose
+-- inbox gets the message, so that it occupies a slot and is taken back if the agent does not ask for it.
+
+-- @include core/queue/attempt/start
+-- @include core/queue/attempt/unasked
+
+local LISTS_PER_CALL = 50
+
+local function needs_assignment(task, agent)
+  local avoids_holder = (task.failed_on or task.lost_attempts) and task.holder ~= agent.instance
+  return is_route(task.listed_in) or avoids_holder and not task.assigned_to
+end
+
+local function hand_over(id, task, agent, ready)
+  lazy.balance.taking(agent, id, task)
+  local is_assigned = needs_assignment(task, agent)
+  unlist(id, task)
+  local described = describe(id, task)
+  if not is_assigned then
+    redis.call('ZADD', KEY.ready(task.priority), digits(now + DISPATCH_MS), id)
+  elseif start_or_wait(id, task, agent.instance, ready) then
+    await_request(id, task)
+    address_to(described, agent.name)
+  else
+    return
+  end
+  ready[#ready + 1] = described
+end
+
+-- -> whether the task has found a free slot
+local function offer(id, task, ready)
+  local passed = {}
+  while true do
+    local agent = lazy.lists.free_agent(id, task, true, passed)
+    if not agent then return false end
+    if is_bus_only(agent.instance) then
+      hand_over(id, task, agent, ready)
+      return true
+    end
+    lazy.lists.wake(agent.instance)
+    if not lazy.balance.is_overdue(task) then
+      lazy.balance.occupy(agent)
+      return true
+    end
+    -- The agent has had its time, so the others learn of the task too.
+    passed[agent.instance] = true
+  end
+end
+
+-- Offers the first tasks of a list while there are free slots, and moves those whose route has changed.
+-- -> false if more may be offered immediately
+local function serve(list, ready)
+  local key, skipped = KEY.pickList(list), 0
+  for _ = 1, BUDGET do
+    local id = redis.call('ZRANGE', key, skipped, skipped)[1]
+    if not id then return true end
+    local task = read_task(id)
+    if task.listed_in ~= list then
+      redis.call('ZREM', key, id)
+    elseif task.state ~= 'ready' or task.withheld_by then
+      unlist(id, task)
+    elseif not owner_of(list) and list_of(id, task) ~= list then
+      place_ready(id, task, {})
+    elseif not offer(id, task, ready) then
+      return true
+    end
+    if task.listed_in == list then skipped = skipped + 1 end
+  end
+  return skipped > 0
+end
+
+-- For managers: serves the lists whose check is due.
+local function serve_due(ready)
+  for _, list in ipairs(redis.call('ZRANGEBYSCORE', KEY.routes, '-inf', now, 'LIMIT', 0, LISTS_PER_CALL)) do
+    local is_done = serve(list, ready)
+    if redis.call('EXISTS', KEY.pickList(list)) == 0 then
+      redis.call('ZREM', KEY.routes, list)
+    else
+      redis.call('ZADD', KEY.routes, digits(now + (is_done and lazy.lists.CHECK_MS or 0)), list)
+    end
+  end
+end
+
+-- An agent has freed a slot.
+local function serve_agent(instance, ready)
+  local name = lazy.agents.name_of(instance)
+  if not name then return end
+  local function offers(capability) return redis.call('HEXISTS', KEY.offers(capability), name) == 1 end
+  local lists = lazy.lists.shared_lists(instance, offers)
+  if is_bus_only(instance) then table.insert(lists, 1, own_list(name)) end
+  for _, list in ipairs(lists) do
+    if redis.call('EXISTS', KEY.pickList(list)) == 0 then
+      redis.call('ZREM', KEY.routes, list)
+    elseif is_bus_only(instance) then
+      serve(list, ready)
+    else
+      return lazy.lists.wake(instance)
+    end
+  end
+end
+
+return { serve_due = serve_due, serve_agent = serve_agent }
