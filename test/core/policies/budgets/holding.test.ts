@@ -1,5 +1,6 @@
 // A budget cannot be escaped by a misspelt unit, or without bound by compensation.
 import { agent, type Client, type Context, capability, connect, NonRetryableError, workflow } from 'muster';
+import { editScripts, worldOf } from '../../../support/embedded.js';
 import { eventually } from '../../../support/eventually.js';
 
 let client: Client;
@@ -29,6 +30,15 @@ it.each([
 it('a budget can have units of its own', async () => {
   const budget = { eur: 1, aud: 1, usdc: 1, input_tokens: 1, tickets: 1, users: 1 };
   expect((await client.budgets.get(await client.submit('pay', {}, { budget }))).limits).toEqual(budget);
+});
+
+it('an attempt can time out while the store keeps refusing a reservation that fits', async () => {
+  editScripts(worldOf(client), 'local fit = fit_of(wanted, compensates)', "local fit = 'spent'");
+  const pay = capability('pay').handle(async (_, context) => (await context.reserve({ usd: 1 })).settle());
+  const running = await agent('ann', pay).start(client);
+  const task = await client.submit('pay', {}, { budget: { usd: 3 }, timeoutMs: 200, retry: { max_attempts: 1 } });
+  expect(await client.outcome(task)).toMatchObject({ status: 'dead', error: { code: 'TIMED_OUT' } });
+  await running.stop();
 });
 
 describe.each([

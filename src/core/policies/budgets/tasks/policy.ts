@@ -144,22 +144,23 @@ export class BudgetPolicy {
       }
       const isCompensating = await this.#isCompensating(refusal.by !== root);
       const compensates = compensatingIn.has(refusal.by);
-      if (isCompensating && most === undefined && !compensates) compensatingIn.add(refusal.by);
-      else if (refusal.fit === 'spent') {
-        const stop = await this.#stopIfSpent(needed, { mayWait: !isCompensating });
-        if (stop !== undefined) return { stop };
-      } else {
-        const isOwn = budgets.some((budget) => fitOf({ ...budget, reserved: held }, needed) === 'blocked');
-        if (isOwn && until !== undefined) return { stop: BudgetReserved(ownerOf(refusal.by), SENDER_HOLDS_IT) };
-        // A concurrent step may be about to settle it.
-        let isStuck = false;
-        const givesUp = (stalledMs: number): boolean => {
-          isStuck = isOwn && stalledMs >= OWN_STALL_MS;
-          return isStuck || wait.givesUp(stalledMs);
-        };
-        if (await waitForRoom(instance, refusal.by, { ...wait, givesUp, amounts, compensates })) continue;
-        return isStuck ? { stop: BudgetReserved(ownerOf(refusal.by), TASK_HOLDS_IT) } : { blockedBy: refusal.by };
+      if (isCompensating && most === undefined && !compensates) {
+        compensatingIn.add(refusal.by);
+        continue;
       }
+      const stop = refusal.fit === 'spent' ? await this.#stopIfSpent(needed, { mayWait: !isCompensating }) : undefined;
+      if (stop !== undefined) return { stop };
+      // A budget that is no longer spent waits here too, so that no refusal is repeated without a pause.
+      const isOwn = budgets.some((budget) => fitOf({ ...budget, reserved: held }, needed) === 'blocked');
+      if (isOwn && until !== undefined) return { stop: BudgetReserved(ownerOf(refusal.by), SENDER_HOLDS_IT) };
+      // A concurrent step may be about to settle it.
+      let isStuck = false;
+      const givesUp = (stalledMs: number): boolean => {
+        isStuck = isOwn && stalledMs >= OWN_STALL_MS;
+        return isStuck || wait.givesUp(stalledMs);
+      };
+      if (await waitForRoom(instance, refusal.by, { ...wait, givesUp, amounts, compensates })) continue;
+      return isStuck ? { stop: BudgetReserved(ownerOf(refusal.by), TASK_HOLDS_IT) } : { blockedBy: refusal.by };
     }
   }
 
