@@ -14,6 +14,7 @@ for i = 4, #ARGV do
   local task = HMGET(
     KEY.task(id),
     TASK.state,
+    TASK.reason,
     TASK.approval,
     TASK.submitted_at,
     TASK.started_at,
@@ -27,7 +28,10 @@ for i = 4, #ARGV do
   )
   if task.budgeted and not task.finished_at then budgeted[#budgeted + 1] = task.root or (split(id)) end
   if is_unindexed(id, task) then unindexed[#unindexed + 1] = id end
-  if task.state == 'dead' or task.approval then index_outcome(id, task, task.state == 'dead') end
+  local has_outcome = task.state == 'dead' or task.approval
+  if has_outcome and not ended_by_dependency(task.state, task.reason) then
+    index_outcome(id, task, task.state == 'dead')
+  end
   local open, since = KEY.open(id), nil
   if task.state == 'blocked' then
     if redis.call('SISMEMBER', open, '#approval') == 1 then

@@ -304,8 +304,10 @@ function withAllIndexes(runs: readonly RunLine[], tasks: WholeTree['tasks']): Ru
     const ids = run.members?.map((key) => joinTaskId(run.id, key)) ?? [run.id];
     const names: string[] = [];
     for (const id of ids) {
-      const { tenant, state, approval, capability } = stored.get(id) ?? {};
+      const { tenant, state, reason, approval, capability } = stored.get(id) ?? {};
       if (tenant !== undefined) names.push(tenantIndex(tenant));
+      // As in end_task: a task that ended because of its dependency has no outcome of its own.
+      if (reason?.startsWith('dependency_')) continue;
       if (state === 'dead') names.push('label:#dead');
       if (state === 'dead' || approval !== undefined) names.push(`label:#outcomes:{${capability}}`);
     }
