@@ -12,7 +12,9 @@ test.each([
   `ruff format --check . ${OTHERS} --config pyproject.toml`,
   'ruff check --no-cache ../../templates/python',
   'ruff format --no-cache --check ../../templates/python',
-  IS_FULL_RUN ? 'mypy --strict src tests ../../examples/python' : 'mypy --strict src',
+  IS_FULL_RUN
+    ? 'mypy --strict src tests ../../examples/python'
+    : 'mypy --config-file ../../test/python/mypy-package.ini src',
 ])('%s passes', async (command) => {
   await runPython(['-m', ...command.split(' ')], { cwd: PACKAGE });
 });
