@@ -39,6 +39,16 @@ describeUnless(missingProgram('luacheck', hasLuacheck()))('luacheck', () => {
       { 'a/one': '-- @include common\nreturn lazy.rare' },
       ["a/common.lua:2: unused variable 'shared'"],
     ],
+    [
+      'an unused argument and variable of a shared function',
+      { 'a/common': `${FILES['a/common']}\nlocal function f(a, b)\n  local c = a\nend\nf()` },
+      ["a/common.lua:4: unused argument 'b'", "a/common.lua:5: unused variable 'c'"],
+    ],
+    [
+      'a variable that a shared function sets and no script reads',
+      { 'a/common': `${FILES['a/common']}\nlocal last\nlocal function f(a)\n  last = a\nend\nf()` },
+      ["a/common.lua:4: variable 'last' is never accessed"],
+    ],
     ['a misspelt lazy name', { 'b/two': 'return lazy.rar' }, ["b/two.lua:1: accessing undefined variable 'rar'"]],
     ['a syntax error', { 'b/two': 'local = 1' }, ["b/two.lua:1: expected identifier near '='"]],
   ])('reports %s', (_, changes, findings) => {
