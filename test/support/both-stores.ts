@@ -5,8 +5,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Redis } from 'ioredis';
 import { type WorkKind, workIndexes } from '../../src/core/pending-work.js';
 import type { StoreNotice } from '../../src/core/queue/waits/store.js';
+import { replies } from '../../src/core/tasks/queries/reading.js';
 import { eventually } from './eventually.js';
-import { inTurns } from './in-turns.js';
 import { type LiveTasks, liveTasks } from './live-tasks.js';
 import { type Command, carryOut, RETENTION_MS } from './store-commands.js';
 import { Chance, HOLDERS, OWNERS, randomStep, resolve, type Step, WATCHERS } from './task-commands.js';
@@ -14,6 +14,7 @@ import { type EmbeddedTasks, embeddedTasks, type TaskModel } from './task-model.
 import { taskScripts } from './task-scripts.js';
 
 const STEPS = 250;
+const KEYS_PER_PIPELINE = 500;
 const INSTANCES = [...new Set([...HOLDERS, ...OWNERS, ...WATCHERS])];
 
 let loading: Promise<unknown> | undefined;
@@ -136,46 +137,71 @@ async function carryOutInOrder(tasks: LiveTasks, commands: readonly Command[]): 
 }
 
 function difference(what: string, live: unknown, embedded: unknown): string | undefined {
-  const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value ?? null));
-  if (isDeepStrictEqual(plain(live), plain(embedded))) return undefined;
-  return `${what}:\n  Redis    ${JSON.stringify(live)}\n  embedded ${JSON.stringify(embedded)}`;
+  const onRedis = JSON.stringify(live ?? null);
+  const onEmbedded = JSON.stringify(embedded ?? null);
+  // The order of an object's fields may differ.
+  if (onRedis === onEmbedded || isDeepStrictEqual(JSON.parse(onRedis), JSON.parse(onEmbedded))) return undefined;
+  return `${what}:\n  Redis    ${onRedis}\n  embedded ${onEmbedded}`;
 }
 
 async function compareKeys(live: LiveTasks, embedded: LiveTasks): Promise<string | undefined> {
   const keysOf = async ({ redis, keys }: LiveTasks) => (await redis.keys(`${keys.prefix}:*`)).sort();
   const keys = await keysOf(live);
-  const abouts = await inTurns(keys, async (key) =>
-    difference(`key ${key}`, await contentOf(live.redis, key), await contentOf(embedded.redis, key)),
-  );
-  return abouts.find((about) => about !== undefined) ?? difference('keys', keys, await keysOf(embedded));
+  for (let from = 0; from < keys.length; from += KEYS_PER_PIPELINE) {
+    const some = keys.slice(from, from + KEYS_PER_PIPELINE);
+    const [onRedis, onEmbedded] = await Promise.all([contentsOf(live.redis, some), contentsOf(embedded.redis, some)]);
+    for (const [i, key] of some.entries()) {
+      const about = difference(`key ${key}`, onRedis[i], onEmbedded[i]);
+      if (about !== undefined) return about;
+    }
+  }
+  return difference('keys', keys, await keysOf(embedded));
 }
 
-/** Without what Redis leaves open: the order of sets and hashes, the notation of scores, and the ids of the server. */
-async function contentOf(redis: Redis, key: string): Promise<unknown> {
-  const isOfServer = /:(epoch|lock-recovery)$/.test(key);
-  const read: Record<string, () => Promise<unknown>> = {
-    string: () => redis.get(key),
-    hash: async () =>
-      JSON.parse(JSON.stringify(await redis.hgetall(key)).replace(/"[0-9a-f]{40}"/g, (id) => (isOfServer ? '""' : id))),
-    list: () => redis.lrange(key, 0, -1),
-    set: async () => (await redis.smembers(key)).sort(),
-    zset: async () =>
-      (await redis.zrange(key, 0, '-1', 'WITHSCORES')).map((item, i) => (i % 2 === 0 ? item : Number(item))),
-  };
-  const type = await redis.type(key);
-  return { type, value: await read[type]?.(), expires: (await redis.pttl(key)) > 0 };
+/** By type: the command that reads a key, and its arguments after the key. */
+const READS: Readonly<Record<string, readonly string[]>> = {
+  string: ['get'],
+  hash: ['hgetall'],
+  list: ['lrange', '0', '-1'],
+  set: ['smembers'],
+  zset: ['zrange', '0', '-1', 'WITHSCORES'],
+};
+
+async function contentsOf(redis: Redis, keys: readonly string[]): Promise<unknown[]> {
+  const forEachKey = (commandOf: (key: string, index: number) => string[]) =>
+    replies(redis.pipeline(keys.map(commandOf)));
+  const types = (await forEachKey((key) => ['type', key])) as string[];
+  const lifetimes = (await forEachKey((key) => ['pttl', key])) as number[];
+  const values = await forEachKey((key, i) => {
+    const [command, ...more] = READS[types[i]!] ?? ['exists'];
+    return [command!, key, ...more];
+  });
+  return keys.map((key, i) => ({
+    type: types[i],
+    value: comparable(key, types[i]!, values[i]),
+    expires: lifetimes[i]! > 0,
+  }));
+}
+
+/** Without what Redis leaves open: the order of sets, the notation of scores, and the ids of the server. */
+function comparable(key: string, type: string, value: unknown): unknown {
+  if (type === 'set') return (value as string[]).toSorted();
+  if (type === 'zset') return (value as string[]).map((item, i) => (i % 2 === 0 ? item : Number(item)));
+  const isOfServer = type === 'hash' && /:(epoch|lock-recovery)$/.test(key);
+  return isOfServer ? JSON.parse(JSON.stringify(value).replace(/"[0-9a-f]{40}"/g, '""')) : value;
 }
 
 /** Ends all tasks, and lets retention expire them. Nothing may remain afterwards. */
 async function compareEnd(live: LiveTasks, embedded: EmbeddedTasks): Promise<string | undefined> {
   let about: string | undefined;
+  // The commands below name no current token, so a model of an earlier state resolves them too.
   let model = await embedded.model();
   const both = async (...commands: Command[]): Promise<void> => {
     for (const command of commands) about ??= await compareStep(live, embedded, { commands: [command] }, model);
-    model = await embedded.model();
   };
   const how = { state: 'cancelled', reason: 'cancelled_by_request' } as const;
   await both(...Array.from(model.tasks.keys(), (id): Command => ({ do: 'cancel', id, how })));
+  model = await embedded.model();
   const deaths = Array.from(model.burying.keys(), (id) => ({
     id,
     death: model.tasks.get(id)!.deaths,
@@ -191,7 +217,7 @@ async function compareEnd(live: LiveTasks, embedded: EmbeddedTasks): Promise<str
   );
   await compareStep(live, embedded, { pass: 4_000_000 }, model);
   do await both({ do: 'release', limit: 100 }, { do: 'expire', limit: 100 });
-  while (about === undefined && model.retention.size + model.windows.size > 0);
+  while (about === undefined && (await embedded.redis.exists(embedded.keys.retention, embedded.keys.windows)) > 0);
   // An alias that was checked before its task was deleted remains until its next check.
   await compareStep(live, embedded, { pass: 60_000 }, model);
   await both({ do: 'expire', limit: 100 });
