@@ -6,6 +6,7 @@
 
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { warnOnce } from '../../base/errors/warn-once.js';
+import { sleep } from '../../base/time/clock.js';
 import {
   type CallReservation,
   type Context,
@@ -37,6 +38,10 @@ import type { Tokens } from './tokens.js';
 import { isValid } from './validity.js';
 
 export { CALL_OPTIONS, type CallOptions, type Models, modelsOf } from './candidates.js';
+
+/** A call that the budget has refused more often pauses before each further choice, so that timers can run. */
+const IMMEDIATE_CHOICES = 3;
+const CHOICE_PAUSE_MS = 100;
 
 export interface ModelCall {
   /** Of a task or of a request. */
@@ -126,6 +131,7 @@ class Call {
   readonly #timeouts: number[];
   readonly #tries: Try[] = [];
   #cost: Amounts = {};
+  #refusals = 0;
 
   constructor(call: ModelCall, account: Account) {
     const { context, models, options, request } = call;
@@ -264,6 +270,8 @@ class Call {
       if (fit === 'none' || propertyOf(error, 'code') !== 'BUDGET_SPENT') throw error;
       return null;
     });
+    if (reservation === null && ++this.#refusals > IMMEDIATE_CHOICES)
+      await sleep(this.#services.clock, CHOICE_PAUSE_MS);
     if (reservation === null || meter.isOutdated) return reservation?.release().then(() => undefined);
 
     const { model: reporter, report } = reporting(model);
