@@ -3,11 +3,9 @@
 import { once } from 'node:events';
 import { appendFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import { agent } from '../../src/app/agent/define.js';
 import { Client } from '../../src/app/client/client.js';
 import { configOf, openPorts } from '../../src/app/client/connect.js';
 import { Instance, type Ports } from '../../src/app/instance.js';
-import { startManager } from '../../src/app/manager/manager.js';
 import type { Emitter } from '../../src/core/emitter.js';
 import type { LockMode } from '../../src/core/policies/locks/contract.js';
 import type { RunSpec } from '../../src/core/tasks/contract.js';
@@ -231,7 +229,9 @@ async function main(): Promise<void> {
     tell(emitter);
   };
   const ports: Ports = { ...opened, observe };
+  // Each role loads only its own code, because loading is most of the CPU time of this process.
   if (member.role === 'manager') {
+    const { startManager } = await import('../../src/app/manager/manager.js');
     endsInOrder(await startManager(ports, config, 0, () => ports.close()));
   } else {
     const instance = await Instance.open(ports, config, member.id);
@@ -244,6 +244,7 @@ async function main(): Promise<void> {
     } else if (member.role === 'client') {
       process.on('message', (spec) => void submit(client, spec as RunSpec));
     } else {
+      const { agent } = await import('../../src/app/agent/define.js');
       const offers = (member.can ?? []).map((name) =>
         name === 'interview'
           ? interview
