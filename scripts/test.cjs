@@ -18,20 +18,20 @@ const { keepTimes } = require('./test/times.cjs');
 const COMMANDS = { fast: TIERS.fast, integration: TIERS.ci };
 const MAX_SEED = 1_000_000;
 
-const TSC = 'node_modules/typescript/bin/tsc';
+/** Several checkers would each process the shared types, and the other steps already occupy the cores. */
+const TYPE_CHECK = ['node_modules/typescript/bin/tsc', '--noEmit', '--checkers', '1'];
 /** They precede the unit tests. */
 const CHECKS = {
-  'Type check of the source': [TSC, '--noEmit', '-p', 'tsconfig.build.json'],
-  'Type check of the dashboard': [TSC, '--noEmit', '-p', 'src/interfaces/dashboard'],
+  'Type check of the source': [...TYPE_CHECK, '-p', 'tsconfig.build.json'],
+  'Type check of the dashboard': [...TYPE_CHECK, '-p', 'src/interfaces/dashboard'],
   Lint: ['scripts/lint.cjs'],
 };
-const FULL_CHECKS = { ...CHECKS, 'Type check of the tests': [TSC, '--noEmit'] };
+const FULL_CHECKS = { ...CHECKS, 'Type check of the tests': TYPE_CHECK };
 
 async function main([name, ...words]) {
   const isFull = name === 'full';
   if (isFull && words.includes('--list')) return console.log(listParts());
-  // Node exits with this code if a promise never settles.
-  process.exitCode = 1;
+  process.once('exit', finishUnprepared);
   const { runs, args } = isFull ? planParts(words) : planTier(COMMANDS[name], words);
   requireNode();
   installDependencies();
@@ -97,7 +97,13 @@ async function check(title, command) {
   return code === 0 ? [] : [title];
 }
 
+/** A step that cannot continue, such as a failed installation, prints its reason and exits. */
+function finishUnprepared() {
+  finish({ files: [], failedSteps: ['Preparation'] });
+}
+
 function finish(results) {
+  process.off('exit', finishUnprepared);
   const { text, failed } = report(results);
   process.stdout.write(text);
   process.exitCode = failed === 0 ? 0 : 1;

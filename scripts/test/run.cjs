@@ -25,20 +25,16 @@ function selectsFiles(args, project) {
 /** `args` go to Jest. `variables` are added to the environment. */
 function runTests(args, variables = {}) {
   const directory = mkdtempSync(join(tmpdir(), 'muster-report-'));
-  const [report, startLog, cpuLog] = ['jest.json', 'starts.log', 'cpu.log'].map((name) => join(directory, name));
+  const [report, cpuLog] = ['jest.json', 'cpu.log'].map((name) => join(directory, name));
   try {
-    for (const log of [startLog, cpuLog]) writeFileSync(log, '');
-    const env = { ...process.env, ...variables, MUSTER_TEST_START_LOG: startLog, MUSTER_TEST_CPU_LOG: cpuLog };
+    writeFileSync(cpuLog, '');
+    const env = { ...process.env, ...variables, MUSTER_TEST_CPU_LOG: cpuLog };
     const code = run(process.execPath, [...HEAP_FLAGS, JEST, '--json', `--outputFile=${report}`, ...args], { env });
     // There is no report if Jest ended early. Its exit code may still be 0, as when a global hook never settles.
     const { testResults = [] } = existsSync(report) ? JSON.parse(readFileSync(report, 'utf8')) : {};
-    const starts = readFileSync(startLog, 'utf8').split('\n');
-    const results = testResults.map(({ name }) => name);
-    // A file that belongs to two projects has two results.
-    const hasCrashed = (path) => count(starts, path) > count(results, path);
     const cpuTimes = readCpuTimes(cpuLog);
     const files = testResults.map((result) => ({
-      ...fileResult(result, hasCrashed(result.name)),
+      ...fileResult(result),
       cpuSeconds: cpuTimes.get(result.name)?.shift() ?? 0,
     }));
     const hasOutcome = ({ passed, skipped }) =>
@@ -64,21 +60,18 @@ function readCpuTimes(log) {
   return times;
 }
 
-const count = (list, item) => list.filter((each) => each === item).length;
-
 /** `reason` is the start of the message, on one line. */
 function failure(title, message = '') {
   const [reason] = stripVTControlCharacters(message).split(/\n\s+at /, 1);
   return { title, reason: reason.replace(/\s+/g, ' ').trim().slice(0, MAX_REASON_CHARS) };
 }
 
-function fileResult({ name: path, status, message, assertionResults, startTime, endTime }, hasCrashed) {
+function fileResult({ name: path, status, message, assertionResults, startTime, endTime }) {
   const failed = assertionResults
     .filter((test) => test.status === 'failed')
     .map((test) => failure(test.fullName, test.failureMessages[0]));
   // A file that could not be loaded has no tests to count, but must count as a failure.
   if (status === 'failed' && failed.length === 0) failed.push(failure('(the file itself)', message));
-  if (hasCrashed) failed.push(failure('(the file itself)', 'its worker crashed, and Jest ran it again'));
   const passed = assertionResults.filter((test) => test.status === 'passed').length;
   const skipped = assertionResults
     .filter((test) => !['passed', 'failed'].includes(test.status))

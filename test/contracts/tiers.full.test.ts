@@ -66,6 +66,10 @@ describe('test:full', () => {
     expect([status, stdout.match(/(?<=^ +)\w+/gm)]).toEqual([0, Object.keys(PARTS)]);
   });
 
+  it('ends with a total if it cannot prepare the run', () => {
+    expect(full('caos').stdout).toMatch(/FAILED Preparation\n0 passed, 1 failed\n$/);
+  });
+
   it('refuses an unknown part', () => {
     expect(full('caos')).toMatchObject({ status: 1, stderr: expect.stringMatching(/no part 'caos'.* chaos /s) });
   });
@@ -105,19 +109,20 @@ describe('a file that fails', () => {
     ]);
   });
 
-  it('by crashing its worker is reported, although Jest runs it again', () => {
-    const config = { workerIdleMemoryLimit: '1GB', setupFilesAfterEnv: [join(root, 'test/support/log-start.cjs')] };
+  it('by crashing its worker is not rerun either', () => {
+    const config = { workerIdleMemoryLimit: '1GB', testEnvironment: join(root, 'test/support/environment.cjs') };
     const test = `if (!require('node:fs').existsSync('has-run')) afterAll(() => process.exit(1)); ${FAILS_ONCE}`;
     expect(lastLines(config, { 'a.test.js': test })).toEqual([
       'FAILED a.test.js: (the file itself)',
-      '1 passed, 1 failed',
+      '0 passed, 1 failed',
     ]);
   });
 
   it('is not confused with one that runs in two projects', () => {
-    const project = { transform: {}, setupFilesAfterEnv: [join(root, 'test/support/log-start.cjs')] };
+    const project = { transform: {}, testEnvironment: join(root, 'test/support/environment.cjs') };
     const projects = ['one', 'two'].map((displayName) => ({ ...project, displayName }));
-    expect(lastLines({ projects }, { 'a.test.js': "it('passes', () => {});" }).at(-1)).toBe('2 passed, 0 failed');
+    const config = { projects, workerIdleMemoryLimit: '1GB' };
+    expect(lastLines(config, { 'a.test.js': "it('passes', () => {});" }).at(-1)).toBe('2 passed, 0 failed');
   });
 
   it('fails the run even if Jest exits with 0 before it has reported', () => {
@@ -215,6 +220,18 @@ describe('the files of one worker', () => {
     const counter = 'exports.loads = 0;';
     const files = { 'node_modules/counter/index.js': counter, 'own.js': counter, 'a.test.js': test, 'b.test.js': test };
     expect(run(files)).toEqual({ 'a.test.js': '', 'b.test.js': '' });
+  });
+
+  it('leave no listener for rejections', () => {
+    const counts = join(aProject({}, []), 'counts');
+    const test = `it('listens', () => {
+      const events = ['unhandledRejection', 'rejectionHandled'];
+      for (const event of events) process.on(event, () => {});
+      const count = () => events.map((event) => process.listenerCount(event)).join();
+      process.once('exit', () => require('node:fs').writeFileSync(${JSON.stringify(counts)}, count()));
+    });`;
+    expect(run({ 'a.test.js': test })).toEqual({ 'a.test.js': '' });
+    expect(readFileSync(counts, 'utf8')).toBe('0,0');
   });
 
   it('fail as in the sandbox, and name the line of their source', () => {

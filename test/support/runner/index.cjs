@@ -2,8 +2,8 @@
 // tests. This runner gives jest-circus Node's own `require`, so that a worker loads src/ and packages once.
 //
 // The invariant: a file finds the process as the worker's first file did. Test modules are loaded again for each file,
-// and the environment, working directory and spies are restored after it. A file that changes anything else, such as
-// the global tracer or the timers, has `@isolated` in its first comment, and runs in the sandbox.
+// and the environment, working directory, spies and listeners for rejections are restored after it. A file that changes
+// anything else, such as the global tracer or the timers, has `@isolated` in its first comment, and runs in the sandbox.
 const { join, sep } = require('node:path');
 const { default: runCircus } = require('jest-circus/runner');
 const { ModuleMocker } = require('jest-mock');
@@ -15,6 +15,11 @@ const { mapFailure } = require('./source-positions.cjs');
 const SHARED_FOLDERS = [`${join(__dirname, '../../../src')}${sep}`, `${sep}node_modules${sep}`];
 /** Where jest-circus expects the runtime to store the argument of jest.setTimeout(). */
 const TEST_TIMEOUT = Symbol.for('TEST_TIMEOUT_SYMBOL');
+/**
+ * jest-circus removes their listeners during a file, and adds them again after it. An attempt adds its own listener if
+ * that is missing, so each file would leave one more copy.
+ */
+const REJECTION_EVENTS = ['unhandledRejection', 'rejectionHandled'];
 
 hideHeapFlags();
 
@@ -89,12 +94,17 @@ function rememberProcess() {
   const { exitCode } = process;
   const execArgv = [...process.execArgv];
   const { console } = globalThis;
+  const listeners = REJECTION_EVENTS.map((event) => [event, process.rawListeners(event)]);
   const { prepareStackTrace, stackTraceLimit } = Error;
   Object.assign(Error, { prepareStackTrace: undefined, stackTraceLimit: 10 });
   return () => {
     for (const name of Object.keys(process.env)) if (!(name in variables)) delete process.env[name];
     Object.assign(process.env, variables);
     process.chdir(folder);
+    for (const [event, earlier] of listeners) {
+      process.removeAllListeners(event);
+      for (const listener of earlier) process.on(event, listener);
+    }
     Object.assign(process, { exitCode, execArgv });
     Object.assign(globalThis, { console });
     Object.assign(Error, { prepareStackTrace, stackTraceLimit });
