@@ -1,8 +1,8 @@
 import { jsonLoss } from '../../src/base/json/loss.js';
 
 const deep = (levels: number): unknown => (levels === 0 ? 1 : { a: deep(levels - 1) });
-const circle: Record<string, unknown> = { name: 'a' };
-circle.self = circle;
+const cyclic: Record<string, unknown> = { name: 'a' };
+cyclic.self = cyclic;
 
 describe('jsonLoss', () => {
   it.each([
@@ -23,7 +23,7 @@ describe('jsonLoss', () => {
     [{ toJSON: 'a field of this name', a: new Set() }, /^a: a Set/],
     [Object.assign(Object.create(null), { a: 1n }), /^a: a BigInt/],
     [{ a: new Date(Number.NaN) }, /^a: an invalid Date/],
-    [circle, /it holds itself/],
+    [cyclic, /it holds itself/],
     [deep(100), /nested more than 64 levels deep/],
   ])('reports values that JSON loses (%#)', (value, why) => {
     expect(jsonLoss(value)).toMatch(why);

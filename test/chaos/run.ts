@@ -100,7 +100,8 @@ async function play(
   const isDone = await drained(w, load);
   const drainedMs = isDone ? Math.round(performance.now() - loadEnded) : undefined;
   log(isDone ? `drained after ${drainedMs} ms` : `not drained within ${DRAIN_MS} ms`);
-  for (const id of await mended(w, load)) remember({ what: 'residue', where: `dead and not mended: ${id}`, count: 1 });
+  for (const id of await redriveDead(w, load))
+    remember({ what: 'residue', where: `dead and not repaired: ${id}`, count: 1 });
   await collect(w, load);
   fleet.stop();
   await register.close();
@@ -143,7 +144,7 @@ async function drained(w: World, load: Load): Promise<boolean> {
 }
 
 /** Redrives all recoverable tasks. Resolves to those that stayed dead. */
-async function mended(w: World, load: Load): Promise<string[]> {
+async function redriveDead(w: World, load: Load): Promise<string[]> {
   const deadline = performance.now() + MEND_MS;
   for (;;) {
     const dead = await load.mend();

@@ -74,7 +74,7 @@ describe('the SDK', () => {
 
   it('reports the path of a cycle, and stores nothing of the run', async () => {
     const before = await w.storedKeys();
-    const circle = {
+    const cycle = {
       tasks: [
         { key: 'free', capability: 'work' },
         { key: 'a', capability: 'work', after: ['free', 'c'] },
@@ -82,7 +82,7 @@ describe('the SDK', () => {
         { key: 'c', capability: 'work', after: ['b'] },
       ],
     };
-    await expect(w.client.run(circle)).rejects.toMatchObject({
+    await expect(w.client.run(cycle)).rejects.toMatchObject({
       code: 'CYCLIC_RUN',
       message: expect.stringMatching(
         /(a -> b -> c -> a|b -> c -> a -> b|c -> a -> b -> c|a -> c -> b -> a|c -> b -> a -> c|b -> a -> c -> b)/,

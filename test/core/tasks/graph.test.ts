@@ -37,7 +37,7 @@ describe('validateRun', () => {
   it.each([
     ['a task that waits for itself', [task('a', 'a')], ['a', 'a']],
     ['two that wait for each other', [task('a', 'b'), task('b', 'a')], ['a', 'b', 'a']],
-    ['a circle behind a tail', [task('t', 'a'), task('a', 'b'), task('b', 'c'), task('c', 'a')], ['a', 'b', 'c', 'a']],
+    ['a cycle behind a tail', [task('t', 'a'), task('a', 'b'), task('b', 'c'), task('c', 'a')], ['a', 'b', 'c', 'a']],
   ])('reports the cycle in %s', (_, tasks, path) => {
     const error = refusal(tasks);
     expect(error?.code).toBe('CYCLIC_RUN');
@@ -48,8 +48,8 @@ describe('validateRun', () => {
   it('handles a chain and a cycle of 10,000 tasks', () => {
     const chain = Array.from({ length: 10_000 }, (_, i) => (i === 0 ? task('t0') : task(`t${i}`, `t${i - 1}`)));
     expect(refusal(chain)).toBeUndefined();
-    const circle = [task('t0', 't9999'), ...chain.slice(1)];
-    const path = refusal(circle)!.details.path as string[];
+    const cycle = [task('t0', 't9999'), ...chain.slice(1)];
+    const path = refusal(cycle)!.details.path as string[];
     expect([path.length, path[0], path.at(-1)]).toEqual([12, 't0', 't0']);
   });
 
@@ -69,7 +69,7 @@ describe('validateRun', () => {
         const tasks = edges.map((after, i) => task(`t${i}`, ...after.map((d) => `t${d}`)));
         const error = refusal(tasks);
         expect(error?.code).toBe(peelsAway(tasks) ? undefined : 'CYCLIC_RUN');
-        if (error !== undefined) expectCircle(tasks, error.details.path as string[]);
+        if (error !== undefined) expectCycle(tasks, error.details.path as string[]);
       }),
       { numRuns: 500 },
     );
@@ -106,7 +106,7 @@ function peelsAway(tasks: readonly RunShape[]): boolean {
   }
 }
 
-function expectCircle(tasks: readonly RunShape[], path: readonly string[]): void {
+function expectCycle(tasks: readonly RunShape[], path: readonly string[]): void {
   expect(path[0]).toBe(path.at(-1));
   expect(new Set(path).size).toBe(path.length - 1);
   for (let i = 1; i < path.length; i++) expect(tasks.find((t) => t.key === path[i - 1])?.after).toContain(path[i]);

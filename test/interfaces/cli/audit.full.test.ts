@@ -42,10 +42,10 @@ it('reports drift and exits 1, repairs it on request, and then reports none', as
   const text = await muster(['audit', '--run', task.id], env);
   expect(text.out).toContain(`loss ${task.id}: it is scheduled, but is not in the timer index`);
   expect(text.out).toContain("'muster audit --repair' fixes 1 of them");
-  const mended = await muster(['audit', '--repair'], env);
-  expect(mended.code).toBe(1);
-  expect(mended.out).toContain(`repaired ${task.id}`);
-  expect(mended.out).toContain('1 repaired, none left');
+  const repaired = await muster(['audit', '--repair'], env);
+  expect(repaired.code).toBe(1);
+  expect(repaired.out).toContain(`repaired ${task.id}`);
+  expect(repaired.out).toContain('1 repaired, none left');
   expect(await json(['audit'], env)).toMatchObject({ code: 0, document: { conserved: true } });
   expect(await w.client.task(task.id)).toMatchObject({ status: 'scheduled' });
 });

@@ -110,8 +110,8 @@ it('reports the location of an error in a run file', async () => {
   expect([meaning.code, meaning.document.error.message]).toEqual([2, expect.stringContaining('line 5, column 17')]);
   const syntax = await json(['run', '-'], env, 'tasks:\n  - key: [a\n');
   expect([syntax.code, syntax.document.error.message]).toEqual([2, expect.stringMatching(/line \d+, column \d+/)]);
-  const circle = '{"tasks":[{"key":"a","capability":"x","after":["b"]},{"key":"b","capability":"x","after":["a"]}]}';
-  expect((await json(['run', '-'], env, circle)).document.error.code).toBe('CYCLIC_RUN');
+  const cycle = '{"tasks":[{"key":"a","capability":"x","after":["b"]},{"key":"b","capability":"x","after":["a"]}]}';
+  expect((await json(['run', '-'], env, cycle)).document.error.code).toBe('CYCLIC_RUN');
 });
 
 it('reports the location of a roster error on one line', async () => {

@@ -21,7 +21,7 @@ const MARKUP = '<img src=x onerror=alert(1)>&amp;"\'';
 let fleet: World;
 let http: Caller;
 let browser: Browser;
-let isMended = false;
+let isRepaired = false;
 
 describeInBrowser('the dashboard screens', () => {
   beforeAll(async () => {
@@ -32,7 +32,7 @@ describeInBrowser('the dashboard screens', () => {
     await fleet.join('ann', [
       capability('greet').handle(() => MARKUP),
       capability('burn').handle(() => {
-        if (isMended) return 'mended';
+        if (isRepaired) return 'repaired';
         throw Object.assign(new Error(MARKUP), { code: 'BURNED', retryable: false });
       }),
     ]);
@@ -78,16 +78,16 @@ describeInBrowser('the dashboard screens', () => {
     // The button replays the dead letters that the dashboard has loaded, which may not include the new one yet.
     await fleet.until('letter.kept', ({ letter }) => letter.endsWith(':2'));
     await page.reload();
-    isMended = true;
+    isRepaired = true;
     await page.getByRole('button', { name: 'Replay 3 tasks' }).click();
     await page.getByText('No tasks have failed permanently.').waitFor();
-    for (const task of tasks) expect(await fleet.client.result(task)).toBe('mended');
+    for (const task of tasks) expect(await fleet.client.result(task)).toBe('repaired');
     // The dashboard may request a dead letter just as it is replayed.
     expect(faults.filter((fault) => !fault.includes('404'))).toEqual([]);
   });
 
   it('edits the input of a failed task, shows what a replay would do, and discards', async () => {
-    isMended = false;
+    isRepaired = false;
     const task = await fleet.client.submit('burn', { order: 1 });
     await fleet.until('letter.kept', { letter: `${task}:1` });
     const { page } = await visit(browser, `${http.api.url}/ui/failures?letter=${task}`);
@@ -133,7 +133,7 @@ describeInBrowser('the dashboard screens', () => {
   });
 
   it('marks a superseded task, and replays it only with a reason', async () => {
-    isMended = false;
+    isRepaired = false;
     const pay = workflow('pay', (_, flow) =>
       flow.task('card', 'burn', {}).catch(() => flow.task('debit', 'greet', {})),
     );
@@ -142,7 +142,7 @@ describeInBrowser('the dashboard screens', () => {
     const { page } = await visit(browser, `${http.api.url}/ui/failures`);
     await page.getByText('Nothing to replay: this task is superseded.').waitFor();
     await page.getByRole('link', { name: 'has continued without it' }).waitFor();
-    isMended = true;
+    isRepaired = true;
     await page.getByRole('button', { name: 'Replay anyway…' }).click();
     await page.getByLabel('Reason for replaying a superseded task').fill('the debit bounced');
     await page.keyboard.press('Enter');

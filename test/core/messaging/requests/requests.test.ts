@@ -33,14 +33,14 @@ afterAll(() => {
 describe('a request', () => {
   it('counts as a hop from the root of its task, so that cycles end', async () => {
     let asked = 0;
-    const circle = (name: string, other: string) =>
+    const asking = (name: string, other: string) =>
       capability(name).handle(async (_, context) => {
         asked += 1;
         return context.client.request(other, other);
       });
     await Promise.all([
-      w.join('ping', circle('ping', 'pong'), { requests: 100 }),
-      w.join('pong', circle('pong', 'ping'), { requests: 100 }),
+      w.join('ping', asking('ping', 'pong'), { requests: 100 }),
+      w.join('pong', asking('pong', 'ping'), { requests: 100 }),
     ]);
     await known(['ping', 'pong']);
     await expect(w.client.request('ping', 'ping')).rejects.toMatchObject({ code: 'REQUEST_FAILED' });

@@ -37,7 +37,7 @@ it.each([
 describe('rejects', () => {
   const ask = { task: 'ask' };
   it.each([
-    ['a circle', { a: { ...ask, after: ['b'] }, b: { ...ask, after: ['a'] } }, 'form a dependency cycle: a -> b -> a'],
+    ['a cycle', { a: { ...ask, after: ['b'] }, b: { ...ask, after: ['a'] } }, 'form a dependency cycle: a -> b -> a'],
     ['an unknown step', { a: { ...ask, after: ['z'] } }, "depends on 'z'"],
     [
       'a result that is not there yet',

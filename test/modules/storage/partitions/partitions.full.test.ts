@@ -261,7 +261,7 @@ it('dead letters of all partitions are listed in one order, and replayed togethe
   // No breaker, because it would keep the last tasks from failing.
   const work = capability('work', { breaker: false }).handle(() => {
     if (!isMended) throw Object.assign(new Error('no'), { retryable: false });
-    return 'mended';
+    return 'repaired';
   });
   await w.join('ann', work);
   const ids = await everywhere('work', {});
@@ -273,7 +273,7 @@ it('dead letters of all partitions are listed in one order, and replayed togethe
   isMended = true;
   const desk = await DeadLetters.of(w.client.instance, 'ann@desk');
   expect(await desk.replay({ filter: {} })).toMatchObject({ redriven: ids.length });
-  expect(await Promise.all(ids.map((id) => w.client.result(id)))).toEqual(ids.map(() => 'mended'));
+  expect(await Promise.all(ids.map((id) => w.client.result(id)))).toEqual(ids.map(() => 'repaired'));
 });
 
 it('streams the chunks and log lines of a tree that spans partitions', async () => {
