@@ -19,7 +19,7 @@ const contextOf = (id, more) => ({ owner: 'client-a', traceparent, root: id, hop
 
 const settle = async ({ tasks }, id, { token }) => {
   const verdict = { do: 'complete', output: KIB };
-  const { outcome } = await tasks.settle({ id, token, holder, verdict, takeNext: ['job'], assigns: true });
+  const { outcome } = await tasks.settle({ id, token, holder, verdict, assigns: true });
   if (outcome !== 'settled') throw new Error(`Task ${id} was not settled: ${outcome}.`);
 };
 
@@ -47,11 +47,11 @@ const taken = {
 /** A client submits a task. Redis assigns it if the agent has a free slot, and otherwise the agent asks for it. */
 const submitted = (requires) => ({
   store: ({ tasks }, id) => tasks.submit(newTask(id, { requires }), contextOf(id), '', true),
-  async claim({ tasks, agents }, id, { ready }) {
+  async claim({ tasks }, id, { ready }) {
     if (ready.assigned !== undefined) return ready.assigned.grant;
-    if (!ready.leastConnections || !('none' in (await agents.reserve('job', id))))
-      return tasks.claim({ id, holder, redelivered: false });
-    return (await tasks.pick({ holder, agent: 'ann', capabilities: ['job'], kind: 'addressed', priority: 2 })).grant;
+    if (!ready.isListed) return tasks.claim({ id, holder, redelivered: false });
+    const { task } = await tasks.pick({ holder, agent: 'ann', capabilities: ['job'], kind: 'new', priority: 2 });
+    return task.assigned.grant;
   },
   settle,
 });

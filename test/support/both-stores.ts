@@ -220,11 +220,11 @@ async function compareEnd(live: LiveTasks, embedded: EmbeddedTasks): Promise<str
   while (about === undefined && (await embedded.redis.exists(embedded.keys.retention, embedded.keys.windows)) > 0);
   // An alias that was checked before its task was deleted remains until its next check.
   await compareStep(live, embedded, { pass: 60_000 }, model);
-  await both({ do: 'expire', limit: 100 });
-  // These expire by a TTL, which the manual clock does not move: the reservation of a task that was never submitted, the
-  // mark of a bus-only agent, and the entries of spare messages.
+  await both({ do: 'expire', limit: 100 }, { do: 'due', limit: 100 });
+  // These expire by a TTL, which the manual clock does not move: the reservation of a task that was never submitted, and
+  // the mark of a bus-only agent.
   const { keys, redis } = live;
-  const expiring = [keys.kept(''), keys.busOnly(''), keys.spare];
+  const expiring = [keys.kept(''), keys.busOnly('')];
   // A manager's sweep deletes the marks of a cancelled tree, and no manager runs here.
   const swept = [keys.sweeps, ...(await redis.zrange(keys.sweeps, 0, '-1')).map((root) => keys.cancelled(root))];
   const left = [];

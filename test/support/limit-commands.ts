@@ -6,7 +6,7 @@ import type { Verdict } from '../../src/core/queue/attempt/store.js';
 import type { NewTask } from '../../src/core/queue/submit/store.js';
 import { backlogCommand } from './backlog-commands.js';
 import type { Command } from './store-commands.js';
-import type { Chance, Step } from './task-commands.js';
+import { type Chance, randomPick, type Step } from './task-commands.js';
 import type { TaskModel } from './task-model.js';
 import { aContext, aTask, CANCEL, COMPLETE, retry } from './task-stage.js';
 
@@ -70,12 +70,13 @@ export function limitStep(chance: Chance, model: TaskModel): Step {
     if (draw < 16) return one(backlogCommand(model, id, chance.below(4)));
     return one({ do: 'setPriority', id, priority: chance.below(4) as PriorityClass });
   }
+  if (draw < 24 && ready !== undefined) return one(randomPick(chance, model));
   if (draw < 48 && ready !== undefined) {
     const holder = chance.hit(0.003) ? 'bus:cat' : 'ann-1';
     return { commands: batchIn(chance, model, 'ready').map((id) => ({ do: 'claim', id, holder, redelivered: false })) };
   }
   if (draw < 72 && running !== undefined) {
-    const common = { holder: 'ann-1', assigns: chance.hit(0.5), takeNext: chance.one([[], ['build']]) };
+    const common = { holder: 'ann-1', assigns: chance.hit(0.5) };
     const settlements = batchIn(chance, model, 'running').map((id) => ({
       ...common,
       id,

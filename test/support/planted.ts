@@ -19,6 +19,8 @@ export interface Planted {
 export const SUBJECTS = {
   ready: 'ready-1',
   confirmed: 'confirmed-1',
+  /** Handed back, so it waits in the list of its capability. */
+  listed: 'listed-1',
   scheduled: 'scheduled-1',
   retrying: 'retrying-1',
   running: 'running-1',
@@ -49,6 +51,13 @@ export const PLANTED: readonly Planted[] = [
     subject: S.ready,
     mended: true,
     redis: (r, k) => r.zrem(k.ready(2), S.ready),
+  },
+  {
+    rule: 'home',
+    what: 'a listed task that its list lacks',
+    subject: S.listed,
+    mended: true,
+    redis: (r, k) => r.zrem(k.pickList('build'), S.listed),
   },
   {
     rule: 'home',
@@ -236,13 +245,6 @@ export const PLANTED: readonly Planted[] = [
     redis: (r, k) => r.zrem(k.runs, S.run),
   },
   {
-    rule: 'reservation',
-    what: 'a slot reserved for a running task',
-    subject: S.running,
-    mended: true,
-    redis: (r, k) => r.sadd(k.reserved('ann'), S.running),
-  },
-  {
     rule: 'burying',
     what: 'a dead letter of a task that lives',
     subject: S.ready,
@@ -379,7 +381,7 @@ export const PLANTED: readonly Planted[] = [
 /** Creates SUBJECTS. */
 export async function stagePlanted(stage: Stage, limits: LimitStore): Promise<void> {
   const later = stage.world.now() + 3_600_000;
-  for (const id of [S.ready, S.confirmed, S.retrying, S.running, S.completed]) await stage.submit(id);
+  for (const id of [S.ready, S.confirmed, S.listed, S.retrying, S.running, S.completed]) await stage.submit(id);
   await stage.submit(S.scheduled, { notBefore: later });
   const constraints = { requires_approval: true };
   await stage.submit(S.approval, { requiresApproval: true, body: JSON.stringify({ id: S.approval, constraints }) });
@@ -388,6 +390,7 @@ export async function stagePlanted(stage: Stage, limits: LimitStore): Promise<vo
   await stage.submitRun(['a'], { run: S.over });
   await stage.submitRun(['a', 'b after a'], { run: S.half });
   await stage.store.dispatched([{ id: S.confirmed, priority: 2 }], 600_000);
+  await stage.run(S.listed, { do: 'hand_back' });
   await stage.run(S.retrying, retry(3_600_000));
   await stage.complete(S.completed, `${S.run}.a`, `${S.over}.a`, `${S.half}.a`);
   for (const id of [S.running, `${S.run}.c`]) await stage.claim(id);

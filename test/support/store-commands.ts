@@ -65,6 +65,7 @@ const commands = {
   answerHandoff: onStore((s, c: Arg<'answerHandoff'>) => s.answerHandoff(c)),
   approve: onStore((s, c: { id: string } & NonNullable<Arg<'approve', 1>>) => s.approve(c.id, c)),
   dispatched: onStore((s, c: { tasks: Arg<'dispatched'>; recheckMs: number }) => s.dispatched(c.tasks, c.recheckMs)),
+  messageGone: onStore((s, c: { id: string }) => s.messageGone(c.id)),
   restoreChecks: onStore((s, c: Limited & { group: string; from: number }) =>
     s.restoreChecks(c.group, c.from, c.limit),
   ),

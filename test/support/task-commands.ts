@@ -121,7 +121,7 @@ export function randomStep(chance: Chance, model: TaskModel): Step {
   if (draw < 0.24) return commands(() => randomSubmit(chance, model), 3);
   if (draw < 0.3) return commands(() => randomRun(chance, model));
   if (draw < 0.34) return commands(() => randomAppend(chance, model));
-  if (draw < 0.38) return commands(() => randomPick(chance, model));
+  if (draw < 0.38) return commands(() => randomPick(chance, model), 3);
   if (draw < 0.52) return commands(() => randomClaim(chance, model), 4);
   if (draw < 0.72) return commands(() => randomSettle(chance, model));
   if (draw < 0.74) return commands(() => randomLimit(chance, model));
@@ -401,23 +401,24 @@ function randomGates(chance: Chance, { now }: TaskModel): Command {
   return { do: 'setGates', paused: chance.hit(0.25) ? [chance.one(CAPABILITIES)] : [], breakers };
 }
 
-function randomPick(chance: Chance, model: TaskModel): Command {
+/** Usually asks for the band of a listed task. */
+export function randomPick(chance: Chance, model: TaskModel): Command {
   const listed = [...model.tasks.values()].filter(({ listedIn }) => listedIn !== undefined);
-  const task = listed.length === 0 ? undefined : chance.one(listed).task;
-  const agent = task?.assignedTo ?? chance.one(['ann', 'ben']);
-  if (chance.hit(0.3)) return { do: 'countPicks', agent, capabilities: CAPABILITIES };
-  const kind = task?.assignedTo !== undefined && chance.hit(0.8) ? 'addressed' : 'started';
-  const holder = chance.one(HOLDERS.slice(0, 2));
-  const capabilities = kind === 'started' ? CAPABILITIES : [];
-  return { do: 'pick', holder, kind, priority: task?.priority ?? 2, agent, capabilities };
+  const record = listed.length === 0 ? undefined : chance.one(listed);
+  const agent = record?.task.assignedTo ?? chance.one(['ann', 'ben']);
+  const scope = { agent, holder: `${agent}-1`, capabilities: chance.hit(0.9) ? CAPABILITIES : ['test'] };
+  if (chance.hit(0.2)) return { do: 'countPicks', ...scope };
+  const isStarted = chance.hit((record?.attempt ?? 0) > 0 ? 0.9 : 0.1);
+  return {
+    do: 'pick',
+    ...scope,
+    kind: isStarted ? 'started' : 'new',
+    priority: record?.task.priority ?? 2,
+    ...maybe(chance, 'failing', ['build']),
+  };
 }
 
 function randomClaim(chance: Chance, model: TaskModel): Command {
-  const [spare] = chance.hit(0.2) ? model.spare.keys() : [];
-  if (spare !== undefined) {
-    const [id, attempt] = spare.split(' ');
-    return { do: 'claim', id: id!, holder: chance.one(HOLDERS), redelivered: false, attempt: Number(attempt) };
-  }
   const id = anyTask(chance, model, 'ready', ...(chance.hit(0.2) ? (['running', 'retrying', 'limited'] as const) : []));
   const isForAll = model.tasks.get(id)?.task.capability !== 'build' || chance.hit(0.05);
   const holder = chance.one(isForAll ? HOLDERS : HOLDERS.slice(0, 2));
@@ -432,7 +433,9 @@ function randomClaim(chance: Chance, model: TaskModel): Command {
     ...maybe(chance, 'attempt', 1 + chance.below(2), 0.5),
     ...maybe(chance, 'copy', chance.one([0, 1_766_038_682_000]), 0.5),
     ...maybe(chance, 'fingerprint', 'f1', model.tasks.get(id)?.task.fingerprint === undefined ? 0.02 : 0.5),
-    ...maybe(chance, 'queue', `${model.tasks.get(id)?.task.capability}.p${chance.below(4)}`, 0.7),
+    ...(chance.hit(model.tasks.get(id)?.task.assignedTo === undefined ? 0.02 : 0.5)
+      ? { shelves: true }
+      : maybe(chance, 'queue', `${model.tasks.get(id)?.task.capability}.p${chance.below(4)}`, 0.7)),
   };
 }
 
@@ -444,8 +447,7 @@ function randomSettle(chance: Chance, model: TaskModel): CurrentSettle {
       token: chance.hit(0.9) ? ('current' as const) : 1 + chance.below(9),
       holder: model.tasks.get(id)?.holder ?? chance.one(HOLDERS),
       verdict: randomVerdict(chance, model, id),
-      ...maybe(chance, 'takeNext', chance.some(CAPABILITIES, 2), 0.4),
-      ...maybe(chance, 'assigns', true, 0.4),
+      ...maybe(chance, 'assigns', true, 0.6),
       ...maybe(chance, 'isUnstarted', true as const, 0.1),
     };
   });
@@ -461,7 +463,7 @@ function randomVerdict(chance: Chance, model: TaskModel, id: string): Settlement
   if (draw < 0.7)
     return {
       do: 'retry',
-      afterMs: chance.one([1, 50.4, 1000, 5000, 26_214_301]),
+      afterMs: chance.one([1, 50.4, 1000, 5000, 3_000_000]),
       error,
       ...(draw > 0.65 && { maxAttempts: 7 }),
     };
@@ -669,6 +671,7 @@ function randomSchedule(chance: Chance, model: TaskModel): Command {
 }
 
 function randomDispatched(chance: Chance, model: TaskModel): Command {
+  if (chance.hit(0.2)) return { do: 'messageGone', id: anyTask(chance, model, 'ready', 'limited') };
   const ready = [...model.tasks.values()].filter(({ state }) => state === 'ready');
   const tasks = chance.some(ready, 4).map(({ task: { id, priority }, attempt, deaths }) => ({
     id,
@@ -677,19 +680,10 @@ function randomDispatched(chance: Chance, model: TaskModel): Command {
     ...maybe(chance, 'deaths', chance.hit(0.8) ? deaths : 0, 0.8),
     ...maybe(chance, 'checks', chance.one([1, 2, 3, MAX_CHECKS]), 0.5),
     ...maybe(chance, 'isNew', true, 0.5),
-    ...maybe(chance, 'isGone', true, 0.1),
-  }));
-  const waiting = [...model.tasks.values()].filter(({ state }) => state === 'retrying');
-  const waits = chance.some(waiting, 4).map(({ task: { id, priority }, attempt, deaths }) => ({
-    id,
-    priority,
-    attempt: attempt + (chance.hit(0.8) ? 1 : 0),
-    waits: true,
-    ...maybe(chance, 'deaths', deaths, 0.8),
   }));
   return {
     do: 'dispatched',
-    tasks: [...tasks, ...waits, { id: 'never', priority: 0 }, { id: 'never', priority: 0, attempt: 1, waits: true }],
+    tasks: [...tasks, { id: 'never', priority: 0 }, { id: 'never', priority: 0, attempt: 1 }],
     recheckMs: chance.one([0, 1000, 600_000, DEFERRED_MS, DEFERRED_MS + 600_000]),
   };
 }

@@ -97,15 +97,14 @@ export class Stage {
   }
 
   /** Settles the attempt that was last claimed here. */
-  settle(id: string, verdict: Verdict, takeNext?: readonly string[]): Promise<SettleAnswer> {
+  settle(id: string, verdict: Verdict): Promise<SettleAnswer> {
     const token = this.#grants.get(id)?.token ?? 1;
-    const settlement = { id, token, holder: 'ann-1', verdict };
-    return this.store.settle(takeNext === undefined ? settlement : { ...settlement, takeNext });
+    return this.store.settle({ id, token, holder: 'ann-1', verdict });
   }
 
   /** Claims every ready task, as idle agents would. Returns their ids. */
   async startReady(): Promise<string[]> {
-    const ids = (await this.store.list({ states: ['ready'], limit: 1000 })).map(({ id }) => id).sort();
+    const ids = (await this.store.list({ states: ['ready', 'dispatched'], limit: 1000 })).map(({ id }) => id).sort();
     for (const id of ids) await this.claim(id);
     return ids;
   }

@@ -64,7 +64,6 @@ describe('the agent store on Redis', () => {
       fc.record({ do: fc.constant('pass' as const), ms: fc.constantFrom(700, 5000, 15_000) }),
       fc.record({ do: fc.constant('silent' as const) }),
       fc.record({ do: fc.constant('forget' as const), instance: instances }),
-      fc.record({ do: fc.constant('reserve' as const), task: fc.uuid() }),
     );
     type Step = typeof command extends fc.Arbitrary<infer T> ? T : never;
     const obey = async (store: AgentStore, clock: ManualClock, step: Step) => {
@@ -93,11 +92,6 @@ describe('the agent store on Redis', () => {
           return [...(await store.silent())].sort((a, b) => (a.instance < b.instance ? -1 : 1));
         case 'forget':
           return store.forget(step.instance);
-        case 'reserve': {
-          // Ties are broken randomly, so only reserve when there is no tie.
-          const may = (await store.all()).filter(({ status, draining }) => status !== 'offline' && !draining);
-          return may.length === 1 ? store.reserve('code-review', step.task) : 'several';
-        }
       }
     };
     let turn = 0;

@@ -2,7 +2,6 @@
 // afterwards.
 
 import type { Redis } from 'ioredis';
-import { PRIORITIES, type PriorityClass } from '../../../src/base/priority.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
 import { BreakerStore } from '../../../src/core/policies/breakers/redis-store.js';
 import { RedisAgentStore } from '../../../src/core/registry/redis-store.js';
@@ -37,17 +36,6 @@ export async function liveWorld() {
     hold: async (instance: string, tasks: readonly string[]) => {
       await redis.del(keys.held(instance));
       if (tasks.length > 0) await redis.sadd(keys.held(instance), ...tasks);
-    },
-    put: async (task: string, state: string, priority: PriorityClass = 2) => {
-      await redis.hset(keys.task(task), { s: state, c: 'code-review', p: priority, t1: clock.now(), lc: 1 });
-      if (state === 'ready') await redis.zadd(keys.ready(priority), clock.now() + 2000, task);
-      else await redis.zrem(keys.ready(priority), task);
-    },
-    due: async (tasks: readonly string[]) => {
-      const due = await Promise.all(
-        PRIORITIES.map((_, p) => redis.zrangebyscore(keys.ready(p as PriorityClass), 0, clock.now())),
-      );
-      return tasks.filter((task) => due.flat().includes(task));
     },
     connect: async (instance: string) => void (await channels.subscribe(keys.instanceChannel(instance))),
     cut: async (instance: string) => void (await channels.unsubscribe(keys.instanceChannel(instance))),

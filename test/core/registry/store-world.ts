@@ -1,6 +1,5 @@
 // Harness for the AgentStore suites: a registry with a manual clock, and agent cards.
 
-import type { PriorityClass } from '../../../src/base/priority.js';
 import type { BreakerStore } from '../../../src/core/policies/breakers/redis-store.js';
 import type { AgentCard, AgentRecord } from '../../../src/core/registry/contract.js';
 import type { AgentStore } from '../../../src/core/registry/store.js';
@@ -15,10 +14,6 @@ export interface AgentStoreWorld {
   pass(ms: number): void;
   /** The instance runs these tasks now. */
   hold(instance: string, tasks: readonly string[]): Promise<void>;
-  /** Stores this task in this state, ready as of now. */
-  put(task: string, state: string, priority?: PriorityClass): Promise<void>;
-  /** Which of these tasks a manager should send now. */
-  due(tasks: readonly string[]): Promise<readonly string[]>;
   /** Connects an instance's process to its channel. */
   connect(instance: string): Promise<void>;
   cut(instance: string): Promise<void>;

@@ -187,8 +187,7 @@ export function testAgentStore(make: () => Promise<AgentStoreWorld>): void {
       const second = await join('ann', { capacity: 5, capabilities: [aCapability('deploy')] });
       expect(second).toMatchObject({ capacity: 5, created_at: first.created_at });
       expect(Date.parse(second.updated_at)).toBe(Date.parse(first.updated_at) + 1000);
-      expect(await store.reserve('code-review', 't1')).toEqual({ none: 'no_agent' });
-      expect(await store.reserve('deploy', 't1')).toEqual({ agent: 'ann' });
+      expect(second.capabilities).toEqual([aCapability('deploy')]);
     });
 
     it('deletes the record of an agent that stopped', async () => {
@@ -208,7 +207,6 @@ export function testAgentStore(make: () => Promise<AgentStoreWorld>): void {
       expect(await store.leave('ann', 'ann-aaaaaa', 'lease_expired')).toBe(false);
       await store.forget('ann-aaaaaa');
       expect(await recordOf('ann')).toMatchObject({ status: 'offline' });
-      expect(await store.reserve('code-review', 't1')).toEqual({ none: 'no_agent' });
       expect(await store.leave('ann', 'ann-aaaaaa', 'stopped')).toBe(true);
       expect(await store.all()).toEqual([]);
     });
@@ -240,13 +238,12 @@ export function testAgentStore(make: () => Promise<AgentStoreWorld>): void {
       expect(Date.parse(record!.last_heartbeat)).toBe(Date.parse(last_heartbeat) + 20_000);
     });
 
-    it('shows an agent as offline as soon as its lease expires, and gives it no work', async () => {
+    it('shows an agent as offline as soon as its lease expires', async () => {
       await join('ann');
       world.pass(LEASE - 1);
       expect(await recordOf('ann')).toMatchObject({ status: 'active' });
       world.pass(1);
       expect(await recordOf('ann')).toMatchObject({ status: 'offline' });
-      expect(await store.reserve('code-review', 't1')).toEqual({ none: 'no_agent' });
     });
 
     it('renews an expired lease if no manager has seen it expire', async () => {
@@ -377,14 +374,10 @@ export function testAgentStore(make: () => Promise<AgentStoreWorld>): void {
         world.pass(1);
         expect(await statuses()).toEqual(['offline', 'offline']);
         expect(await recordOf('bot')).toMatchObject({ last_heartbeat });
-        expect(await store.reserve('code-review', 't1')).toEqual({ none: 'no_agent' });
         expect(await store.silent()).toEqual([]);
         // A heartbeat restores its previous state.
         expect(await store.beat(instance, leaseMs)).toBe('renewed');
         expect(await statuses()).toEqual(['active', 'active']);
-        expect(await store.reserve('code-review', 't1')).toEqual({
-          agent: 'bot',
-        });
       },
     );
 

@@ -8,7 +8,7 @@ import type { NewRun, NewTask } from '../../../src/core/queue/submit/store.js';
 import { drawn, play, repeated, report } from '../../support/both-stores.js';
 import { limitStep } from '../../support/limit-commands.js';
 import { caseCount, seedOr } from '../../support/seeds.js';
-import { lockStep, OFFERS, suspectStep } from '../../support/suspect-commands.js';
+import { FLEET, lockStep, OFFERS, routeStep, suspectStep } from '../../support/suspect-commands.js';
 import { randomStep, type Step } from '../../support/task-commands.js';
 
 const OPERATIONS = Number(process.env.MUSTER_MODEL_OPS ?? caseCount(8000));
@@ -18,6 +18,7 @@ it.each([
   ['any sequence of commands', randomStep, 1, []],
   ['crowded limits', limitStep, 1, []],
   ['suspects', suspectStep, 0.2, OFFERS],
+  ['listed tasks', routeStep, 0.3, FLEET],
   ['tasks with several locks', lockStep, 0.05, OFFERS],
 ])(
   'agree on %s',
@@ -48,7 +49,7 @@ describe('agree when one call cannot notify all dependents', () => {
     commands: [
       {
         do: 'settleCurrent',
-        settlements: ids.map((id) => ({ id, token: 'current', holder: 'ann-1', verdict, takeNext: ['build'] })),
+        settlements: ids.map((id) => ({ id, token: 'current', holder: 'ann-1', verdict, assigns: true })),
       },
     ],
   });

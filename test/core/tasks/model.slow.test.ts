@@ -72,6 +72,21 @@ describe('after any command', () => {
     );
   };
 
+  const oneEntry: Law = (model) => {
+    const listed = [...model.tasks.values()].filter(({ listedIn }) => listedIn !== undefined);
+    for (const record of listed) {
+      const isShared = !record.listedIn!.startsWith('@');
+      if (record.state !== 'ready' || record.withheldBy !== undefined) return broken(record);
+      if (isShared && !model.routes.has(record.listedIn!)) return broken(record);
+      if (record.queuedFor === record.attempt + 1 && record.deaths === 0) return broken(record);
+    }
+    const entries = [...model.lists].flatMap(([list, ids]) => ids.map((id) => `${id} ${list}`));
+    return differ(
+      entries,
+      listed.map(({ task, listedIn }) => `${task.id} ${listedIn}`),
+    );
+  };
+
   const countedRuns: Law = (model) => {
     for (const [id, run] of model.runs) {
       if ((model.retention.get(id) ?? Number.POSITIVE_INFINITY) <= model.now) continue;
@@ -123,6 +138,7 @@ describe('after any command', () => {
     ['a final task is as it was', legalWays],
     ['a task is held by the one who runs it, and by nobody else', oneHolder],
     ['every task is in the one place of its state', onePlace],
+    ['a listed task is ready, has one entry where agents look, and has no message', oneEntry],
     ['a run knows how many of its tasks are over', countedRuns],
     ['a task was released when all it waited for was done by its rule, and once', releasedOnce],
     ['tokens and attempts only grew, together, but for what was declined or cached', growing],

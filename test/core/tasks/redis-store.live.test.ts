@@ -359,15 +359,18 @@ describeOnRedis('the task store on a real Redis', () => {
     it('completes a chain in which each task releases the next', async () => {
       const lines = keys(SIZE).map((key, i) => (i === 0 ? key : `${key} after t${i - 1}`));
       expect(await stage.submitRun(lines)).toMatchObject(accepted);
+      await live.register('ann-1');
+      const capabilities = [{ name: 'build', slots: 1, urgent: 1 }];
+      await stage.store.setOpenings({ agent: 'ann', instance: 'ann-1', capabilities });
       let grant = await stage.claim('r.t0');
       let done = 0;
       for (;;) {
         const { id, token } = grant;
-        const settlement = { id, token, holder: 'ann-1', verdict: COMPLETE, takeNext: ['build'] };
+        const settlement = { id, token, holder: 'ann-1', verdict: COMPLETE, assigns: true };
         const answer = await stage.store.settle(settlement);
         done += 1;
-        if (answer.next === undefined) break;
-        grant = answer.next.grant;
+        if (answer.ready.length === 0) break;
+        grant = answer.ready[0]!.assigned!.grant;
       }
       expect(done).toBe(SIZE);
       expect(await stage.store.findRun('r')).toMatchObject({ status: 'completed', done: SIZE });

@@ -77,7 +77,6 @@ export function testAssigning(stage: () => Stage): void {
 
     it.each<[string, Partial<NewTask>]>([
       ['for one agent', { assignedTo: 'ann' }],
-      ['for the agent with the smallest load', { leastConnections: true }],
       ['with locks', { locks: ['db'] }],
       ['with a unique key until it starts', { unique: { digest: 'u', until: 'started' } }],
       ['with more than 64 KiB', { body: JSON.stringify('ü'.repeat(32_768)) }],
@@ -85,6 +84,12 @@ export function testAssigning(stage: () => Stage): void {
       await open('ann', 9);
       expect(await submit('s', over)).not.toHaveProperty('assigned');
       expect(await stage().status('s')).toBe('ready');
+    });
+
+    it('lists a least-connections task, which the least loaded agent picks', async () => {
+      await open('ann', 9);
+      const task = await submit('s', { leastConnections: true });
+      expect([task.isListed, task.assigned]).toEqual([true, undefined]);
     });
 
     it('assigns the first tasks of a run, and tasks that another task releases', async () => {
@@ -107,6 +112,62 @@ export function testAssigning(stage: () => Stage): void {
     it('reports which tasks are missing', async () => {
       await submit('s');
       expect(await stage().store.missing(['s', 'never'])).toEqual(['never']);
+    });
+  });
+
+  describe('assigning the dependents of a settled task', () => {
+    /** Runs task a on 'ann'. Its dependents b, c, ... have these fields. */
+    const complete = async (dependents: readonly Partial<NewTask>[], assigns = true) => {
+      const [first, ...rest] = aRunOf('r', ['a', ...dependents.map((_, n) => `${'bcd'[n]} after a`)]);
+      await stage().submitTasks('r', [first!, ...rest.map((task, n) => ({ ...task, ...dependents[n] }))]);
+      const { token } = await stage().claim('r.a');
+      return (await stage().store.settle({ id: 'r.a', token, holder: 'ann-1', verdict: COMPLETE, assigns })).ready;
+    };
+    const holdersOf = (ready: readonly ReadyTask[]) => ready.map(({ assigned }) => assigned?.holder);
+
+    it('grants an attempt that the agent can settle', async () => {
+      await open('ann', 1);
+      const [next] = await complete([{}]);
+      const grant = { id: 'r.b', attempt: 1, failedAttempts: 0, maxAttempts: 3, waitedMs: 0 };
+      expect(next).toMatchObject({ id: 'r.b', attempt: 1, body: aTask('r.b').body, assigned: { grant } });
+      expect(await stage().store.find('r.b')).toMatchObject({ status: 'running', agent: 'ann-1' });
+      expect((await end(next!)).outcome).toBe('settled');
+    });
+
+    it('prefers the settling agent to a less loaded one, for the first dependent only', async () => {
+      await open('ann', 4);
+      await submit('long');
+      await open('ben', 4);
+      expect(holdersOf(await complete([{}, {}]))).toEqual(['ann-1', 'ben-1']);
+    });
+
+    it('gives the free slots to the most urgent dependents', async () => {
+      await open('ann', 1);
+      await open('ben', 1);
+      const holders = holdersOf(await complete([{ priority: 3 }, { priority: 0 }, { priority: 1 }]));
+      expect(holders.map((holder) => holder !== undefined)).toEqual([false, true, true]);
+    });
+
+    it.each<[string, Partial<NewTask>]>([
+      ['needs another capability', { capability: 'deploy' }],
+      ['belongs to one agent', { assignedTo: 'ben' }],
+      ['needs a tag that the agent lacks', { requires: 'gpu' }],
+      ['is placed by load', { leastConnections: true }],
+      ['is past its deadline', { deadlineAt: 1 }],
+    ])('leaves a dependent that %s', async (_, over) => {
+      await open('ann', 1);
+      expect(holdersOf(await complete([over]))).toEqual([undefined]);
+    });
+
+    it('assigns nothing while a more urgent task is on its way to the agents', async () => {
+      await open('ann', 1);
+      await stage().submit('urgent', { priority: 0, capability: 'deploy' });
+      expect(holdersOf(await complete([{}]))).toEqual([undefined]);
+    });
+
+    it('assigns nothing unless requested', async () => {
+      await open('ann', 1);
+      expect(holdersOf(await complete([{}], false))).toEqual([undefined]);
     });
   });
 }

@@ -44,7 +44,7 @@ export function testCancellingTrees(stage: () => Stage): void {
       expect(await claim('restored')).toBe('obsolete');
     });
 
-    it('prevents a successor, a direct assignment and a retry', async () => {
+    it('prevents a claim, a direct assignment and a retry', async () => {
       const { store, world } = stage();
       await stage().submitRun(['a', 'b after a', 'c', 'd after c', 'e']);
       for (const id of ['r.a', 'r.e']) await stage().claim(id);
@@ -56,11 +56,14 @@ export function testCancellingTrees(stage: () => Stage): void {
         capabilities: [{ name: 'build', slots: 5, urgent: 5 }],
       });
       await mark('r', true);
-      expect((await stage().settle('r.a', COMPLETE, ['build'])).next).toBeUndefined();
+      await stage().settle('r.a', COMPLETE);
       const { ready } = await store.settle({ id: 'r.c', token, holder: 'ann-1', verdict: COMPLETE, assigns: true });
       expect(ready.map(({ id, assigned }) => [id, assigned])).toEqual([['r.d', undefined]]);
       await stage().settle('r.e', retry(100));
       world.pass(1000);
+      await store.release(10);
+      const request = { holder: 'ben-1', agent: 'ben', kind: 'started', priority: 2, capabilities: ['build'] } as const;
+      expect((await store.pick(request)).task).toBeUndefined();
       expect(await Promise.all(['r.b', 'r.d', 'r.e'].map(claim))).toEqual(['obsolete', 'obsolete', 'obsolete']);
     });
 

@@ -24,7 +24,7 @@ export function testCircles(stage: () => Stage): void {
       expect(await stage().run('s', wait('t'))).toEqual([]);
       expect(await stage().run('t', wait('v', 'u'))).toEqual([]);
       expect(await stage().run('u', wait('s'))).toEqual(['u']);
-      expect(await stage().statuses('s', 't', 'u')).toEqual(['suspended', 'suspended', 'ready']);
+      expect(await stage().statuses('s', 't', 'u')).toEqual(['suspended', 'suspended', 'dispatched']);
       expect(await circlesOf('u')).toEqual(['u s t']);
       expect(await stage().settle('u', wait('v'))).toMatchObject({ ready: [] });
     });

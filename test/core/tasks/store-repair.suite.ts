@@ -70,7 +70,7 @@ function testOutbox(stage: () => Stage): void {
           world.pass(RESERVED_MS + 1);
         }
       }
-      await stage().run('s', { do: 'hand_back' });
+      await stage().run('s', { do: 'decline' });
       world.pass(RESERVED_MS);
       expect(await store.due(10)).toMatchObject([{ confirmed: false, checks: 0 }]);
     });
@@ -108,9 +108,9 @@ function testOutbox(stage: () => Stage): void {
       const { store } = stage();
       const confirmed = (over: object) => store.dispatched([{ id: 's', priority: 2, ...over }], RECHECK_MS);
       await stage().submit('s');
-      await stage().run('s', { do: 'hand_back' });
-      await confirmed({ attempt: 1 });
+      await confirmed({ attempt: 2 });
       expect(await stage().status('s')).toBe('ready');
+      await stage().run('s', { do: 'hand_back' });
       await stage().run('s', DIE);
       await store.redrive({ id: 's' });
       // The same attempt number was dispatched before the redrive; that message is rejected at the claim.
@@ -201,7 +201,7 @@ function testRescue(stage: () => Stage): void {
       expect(ready(answer.rescued).sort()).toEqual(['s', 't']);
       expect(answer).toMatchObject({ ended: [], more: false });
       expect(answer.rescued[0]).toMatchObject({ attempt: 2 });
-      expect(await store.find('s')).toMatchObject({ status: 'ready', failed_attempts: 0, lost_attempts: 1 });
+      expect(await store.find('s')).toMatchObject({ status: 'dispatched', failed_attempts: 0, lost_attempts: 1 });
       expect(await stage().status('u')).toBe('running');
       stage().world.pass(60_000);
       expect((await store.overdue(0, 10)).map(({ id }) => id)).toEqual(['u']);
@@ -397,28 +397,23 @@ function testEpochs(stage: () => Stage): void {
       expect(await store.detectDataLoss('manager-2', 9, 10)).toEqual({ epoch: 2, reconcile: told.reconcile });
     });
 
-    it('republishes a confirmed retry that was already due, because its claim may have been lost', async () => {
+    it('asks for no message for a listed task, whose entry was lost or kept together with its record', async () => {
       const { store, world } = stage();
-      for (const id of ['before', 'after']) await stage().submit(id);
-      await stage().run('before', retry(1000));
-      await stage().run('after', retry(5000));
-      await store.dispatched(
-        ['before', 'after'].map((id) => ({ id, priority: 2 as const, attempt: 2, waits: true })),
-        RECHECK_MS,
-      );
+      await stage().submit('s');
+      await stage().run('s', { do: 'hand_back' });
       await store.detectDataLoss('manager-1', undefined, 1);
       world.pass(1500);
-      await store.detectDataLoss('manager-1', 5, 6);
-      world.pass(6000);
-      await store.release(10);
-      expect(await stage().statuses('before', 'after')).toEqual(['ready', 'dispatched']);
+      const { reconcile } = await store.detectDataLoss('manager-1', 5, 6);
+      await store.reconcile(reconcile!, RECHECK_MS, 100);
+      world.pass(RESERVED_MS);
+      expect((await store.due(10)).filter(({ task }) => !task.isListed)).toEqual([]);
+      const request = { holder: 'ben-1', agent: 'ben', kind: 'started', priority: 2, capabilities: ['build'] } as const;
+      expect((await store.pick(request)).task?.id).toBe('s');
     });
 
     it("redispatches confirmed tasks even if the new primary's clock is behind", async () => {
       const { store, world } = stage();
-      for (const id of ['message', 'retry']) await stage().submit(id);
-      await stage().run('retry', retry(1000));
-      await store.dispatched([{ id: 'retry', priority: 2, attempt: 2, waits: true }], RECHECK_MS);
+      await stage().submit('message');
       await store.detectDataLoss('manager-1', undefined, 1);
       world.pass(1200);
       await store.dispatched([{ id: 'message', priority: 2 }], RECHECK_MS);
@@ -428,10 +423,6 @@ function testEpochs(stage: () => Stage): void {
       expect(cause).toBe('rewound');
       expect(await store.reconcile(reconcile!, RECHECK_MS, 100)).toEqual({ count: 1, more: false });
       expect(await store.due(10)).toMatchObject([{ task: { id: 'message' }, confirmed: false }]);
-      // Its message was already due, and may have been claimed in the lost writes.
-      world.pass(60_000 + 3000);
-      await store.release(10);
-      expect(await stage().statuses('retry')).toEqual(['ready']);
     });
 
     it('redispatches the tasks with a deferred check that were confirmed before the loss', async () => {

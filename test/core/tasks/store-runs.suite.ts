@@ -1,11 +1,10 @@
-// TaskStore contract tests for runs: ordered, exactly-once release; failure rules; additions; claiming the next task.
+// TaskStore contract tests for runs: ordered, exactly-once release; failure rules; additions.
 import { aContext, aRunOf, aTask, CANCEL, COMPLETE, DIE, ready, type Stage } from '../../support/task-stage.js';
 
 export function testTaskRuns(stage: () => Stage): void {
   testReleasing(stage);
   testFailing(stage);
   testAppending(stage);
-  testTakingNext(stage);
 }
 
 function testReleasing(stage: () => Stage): void {
@@ -48,8 +47,9 @@ function testReleasing(stage: () => Stage): void {
 
     it('removes a restored task that it replaces from its pick list', async () => {
       const { store } = stage();
-      const addressed = async () => (await store.countPicks({ agent: 'ann', capabilities: ['build'] })).addressed;
+      const addressed = async () => (await store.countPicks({ agent: 'ann', capabilities: ['build'] })).counts.new;
       await stage().submit('r.a', { assignedTo: 'ann', priority: 2 }, 'adopted');
+      await store.messageGone('r.a');
       expect(await addressed()).toEqual([0, 0, 1, 0]);
       await stage().submitRun(['a']);
       expect(await addressed()).toEqual([0, 0, 0, 0]);
@@ -300,57 +300,6 @@ function testAppending(stage: () => Stage): void {
         ready: [],
       });
       expect(await stage().store.findRun('r')).toMatchObject({ total: 5002 });
-    });
-  });
-}
-
-function testTakingNext(stage: () => Stage): void {
-  describe('claiming the next task on settlement', () => {
-    const complete = async (takeNext: readonly string[]) => {
-      await stage().claim('r.a');
-      return stage().settle('r.a', COMPLETE, takeNext);
-    };
-
-    it('grants one released dependent to the agent that released it', async () => {
-      await stage().submitRun(['a', 'b after a', 'c after a']);
-      const answer = await complete(['test', 'build']);
-      expect(ready(answer.ready)).toEqual(['r.c']);
-      expect(answer.next?.task).toMatchObject({ id: 'r.b', attempt: 1, body: aTask('r.b').body });
-      const { token } = answer.next!.grant;
-      expect(answer.next?.grant).toMatchObject({
-        id: 'r.b',
-        attempt: 1,
-        failedAttempts: 0,
-        maxAttempts: 3,
-        waitedMs: 0,
-      });
-      expect(await stage().store.find('r.b')).toMatchObject({ status: 'running', agent: 'ann-1' });
-      const settled = await stage().store.settle({ id: 'r.b', token, holder: 'ann-1', verdict: COMPLETE });
-      expect(settled.outcome).toBe('settled');
-    });
-
-    it.each<[string, Partial<ReturnType<typeof aTask>>]>([
-      ['needs another capability', { capability: 'deploy' }],
-      ['belongs to one agent', { assignedTo: 'ben' }],
-      ['is placed by load', { leastConnections: true }],
-      ['is past its deadline', { deadlineAt: 1 }],
-    ])('leaves a dependent that %s', async (_, over) => {
-      const [a, b] = aRunOf('r', ['a', 'b after a']);
-      await stage().submitTasks('r', [a!, { ...b!, ...over }]);
-      const answer = await complete(['build']);
-      expect(answer.next).toBeUndefined();
-      expect(ready(answer.ready)).toEqual(['r.b']);
-    });
-
-    it('claims nothing while a more urgent task waits', async () => {
-      await stage().submitRun(['a', 'b after a']);
-      await stage().submit('urgent', { priority: 0, capability: 'deploy' });
-      expect((await complete(['build'])).next).toBeUndefined();
-    });
-
-    it('claims nothing unless requested', async () => {
-      await stage().submitRun(['a', 'b after a']);
-      expect((await complete([])).next).toBeUndefined();
     });
   });
 }

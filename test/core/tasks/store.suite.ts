@@ -1,6 +1,7 @@
 // Contract tests for every TaskStore, in memory and on Redis. This file covers tasks and attempts; the store-*.suite.ts
 // files cover the rest. Each test has a separate store and a manual clock.
 
+import { OVERDUE_MS } from '../../../src/core/queue/routing/pick-lists.js';
 import type { NewTask } from '../../../src/core/queue/submit/store.js';
 import { heldAttempt } from '../../../src/core/tasks/on-behalf/settle.js';
 import { testExecutionList } from '../../modules/views/search/executions.suite.js';
@@ -28,6 +29,8 @@ import { testTaskRepair } from './store-repair.suite.js';
 import { testReplies } from './store-replies.suite.js';
 import { testTaskRuns } from './store-runs.suite.js';
 import { testTrees } from './store-trees.suite.js';
+
+const PICK = { holder: 'ann-1', agent: 'ann', priority: 2, capabilities: ['build'] } as const;
 
 export function testTaskStore(make: () => Promise<TaskStoreWorld>): void {
   let stage: Stage;
@@ -59,7 +62,7 @@ export function testTaskStore(make: () => Promise<TaskStoreWorld>): void {
 function testSubmitting(stage: () => Stage): void {
   describe('submitting a task', () => {
     it('returns everything needed to publish its message', async () => {
-      const over = { assignedTo: 'ann', leastConnections: true, priority: 1 as const };
+      const over = { assignedTo: 'ann', priority: 1 as const };
       const context = aContext({ root: 'elsewhere', hops: 2 });
       const answer = await stage().store.submit(aTask('s', over), context, 'd');
       const body = aTask('s').body;
@@ -418,21 +421,16 @@ function testSettling(stage: () => Stage): void {
       expect(await stage().settle('never', COMPLETE)).toMatchObject({ outcome: 'unknown' });
     });
 
-    it('grants a redelivered retry at most slightly early, and not past its deadline', async () => {
+    it('grants no claim of a retry until the store has released it', async () => {
       const { store, world } = stage();
       await stage().run('s', retry(1000));
-      await stage().submit('t', { deadlineAt: world.now() + 1000 });
-      await stage().claim('t');
-      await stage().settle('t', retry(900));
-      const claim = (id: string) => store.claim({ id, holder: 'ben-1', redelivered: false });
-      world.pass(949);
-      expect(await claim('s')).toEqual({ outcome: 'obsolete', state: 'retrying' });
-      world.pass(1);
-      expect(await claim('s')).toMatchObject({ outcome: 'granted', attempt: 2, waitedMs: 0 });
+      const claim = () => store.claim({ id: 's', holder: 'ben-1', redelivered: false });
+      world.pass(1000);
+      expect(await claim()).toEqual({ outcome: 'obsolete', state: 'retrying' });
+      await store.release(10);
+      expect(await claim()).toMatchObject({ outcome: 'granted', attempt: 2, waitedMs: 0 });
       expect((await store.find('s'))!.due_at).toBeUndefined();
-      expect(await claim('s')).toEqual({ outcome: 'held', by: 'ben-1' });
-      world.pass(50);
-      expect(await claim('t')).toEqual({ outcome: 'obsolete', state: 'retrying' });
+      expect(await claim()).toEqual({ outcome: 'held', by: 'ben-1' });
     });
 
     it.each([
@@ -450,7 +448,7 @@ function testSettling(stage: () => Stage): void {
         const answer = await stage().settle('timely', verdict);
         expect(answer).toMatchObject({ outcome: 'settled' });
         expect(answer.late).toBe(state === 'dead' ? true : undefined);
-        expect(answer.delayed === undefined).toBe(state === 'dead');
+        expect(answer.retryInMs === undefined).toBe(state === 'dead');
         expect(await store.find('timely')).toMatchObject({ status: state });
         if (state === 'dead') {
           expect(await store.find('timely')).toMatchObject({ reason: 'deadline' });
@@ -461,61 +459,62 @@ function testSettling(stage: () => Stage): void {
 
     it('reports how long a due retry waited for an agent', async () => {
       await stage().run('s', retry(1000));
-      stage().world.pass(1700);
+      stage().world.pass(1000);
+      await stage().store.release(10);
+      stage().world.pass(700);
       expect(await stage().claim('s')).toMatchObject({ outcome: 'granted', waitedMs: 700 });
     });
 
-    it('hands a retry to the relay when its message is two seconds late', async () => {
+    it('reports a retry that no manager has released in time to an agent that counts its lists', async () => {
       const { store, world } = stage();
+      const isOverdue = async () => (await store.countPicks({ agent: 'ann', capabilities: [] })).hasOverdueTimers;
       await stage().run('s', retry(1000));
-      await store.dispatched([{ id: 's', priority: 2, attempt: 2, waits: true }], 600_000);
-      world.pass(2999);
-      expect(await store.release(10)).toMatchObject({ ready: [] });
-      expect(await store.find('s')).toMatchObject({ status: 'retrying' });
+      world.pass(1000 + OVERDUE_MS - 1);
+      expect(await isOverdue()).toBe(false);
       world.pass(1);
-      expect(await store.release(10)).toMatchObject({ ready: [] });
-      expect(await store.find('s')).toMatchObject({ status: 'dispatched' });
-      world.pass(1);
-      expect(await store.due(10)).toMatchObject([{ task: { id: 's', attempt: 2 }, confirmed: true, checks: 0 }]);
-      expect(await stage().claim('s')).toMatchObject({ outcome: 'granted', attempt: 2 });
+      expect(await isOverdue()).toBe(true);
+      await store.release(10);
+      expect(await isOverdue()).toBe(false);
     });
 
-    it('immediately sends a retry whose message is unconfirmed, even if an earlier message was confirmed', async () => {
+    it('does not ask for a message for a listed retry, whichever confirmations arrive late', async () => {
       const { store, world } = stage();
       await stage().run('s', retry(1000));
-      await store.dispatched([{ id: 's', priority: 2, attempt: 2, waits: true }], 600_000);
       world.pass(1000);
-      await stage().run('s', retry(1000));
-      // The confirmations of the first backoff and of the first dispatch arrive late.
-      const late = { id: 's', priority: 2 } as const;
-      await store.dispatched([{ ...late, attempt: 2, waits: true }, late], 600_000);
-      world.pass(3000);
       await store.release(10);
-      expect(await store.find('s')).toMatchObject({ status: 'ready' });
-      expect(await store.due(10)).toMatchObject([{ task: { id: 's', attempt: 3 }, confirmed: false }]);
+      const late = { id: 's', priority: 2, isNew: true } as const;
+      await store.dispatched([{ ...late, attempt: 1 }, { ...late, attempt: 2 }, late], 0);
+      await store.messageGone('s');
+      expect(await store.due(10)).toEqual([]);
+      world.pass(2001);
+      expect(await store.due(10)).toMatchObject([{ task: { id: 's', attempt: 2, isListed: true }, confirmed: true }]);
     });
 
     it.each<[string, number, Partial<NewTask>]>([
-      ['longer than the ladder reaches', 26_214_301, {}],
-      ['until somebody places it by load', 1000, { leastConnections: true }],
-    ])('holds a retry in the store if it waits %s', async (_, afterMs, over) => {
+      ['a short delay', 37, {}],
+      ['a delay of days', 259_200_001, {}],
+      ['a route', 1000, { leastConnections: true }],
+      ['an address', 1000, { assignedTo: 'ann' }],
+    ])('lists a retry with %s exactly when it is due', async (_, afterMs, over) => {
       const { store, world } = stage();
       await stage().submit('u', over);
       await stage().claim('u');
-      expect((await stage().settle('u', retry(afterMs))).delayed).toBeUndefined();
+      expect((await stage().settle('u', retry(afterMs))).retryInMs).toBe(afterMs);
       expect(await store.find('u')).toMatchObject({ due_at: new Date(world.now() + afterMs).toISOString() });
-      world.pass(afterMs);
-      expect(await store.claim({ id: 'u', holder: 'ann-1', redelivered: false })).toMatchObject({
-        outcome: 'obsolete',
-      });
-      expect((await store.release(10)).ready).toMatchObject([{ id: 'u', attempt: 2 }]);
+      world.pass(afterMs - 1);
+      expect((await store.release(10)).ready).toEqual([]);
+      world.pass(1);
+      expect((await store.release(10)).ready).toMatchObject([{ id: 'u', attempt: 2, isListed: true, body: '' }]);
+      const { task } = await store.pick({ ...PICK, kind: 'started' });
+      expect(task).toMatchObject({ id: 'u', body: aTask('u').body, assigned: { grant: { attempt: 2 } } });
     });
 
-    it('ignores the retry message of a task that was cancelled in the meantime', async () => {
+    it('does not retry a task that was cancelled in the meantime', async () => {
       const { store, world } = stage();
       await stage().run('s', retry(1000));
       await store.cancel('s', CANCEL);
       world.pass(1000);
+      expect((await store.release(10)).ready).toEqual([]);
       const claim = await store.claim({ id: 's', holder: 'ann-1', redelivered: false });
       expect(claim).toEqual({ outcome: 'obsolete', state: 'cancelled' });
     });
@@ -524,14 +523,12 @@ function testSettling(stage: () => Stage): void {
       const { store, world } = stage();
       await stage().claim('s');
       const answer = await stage().settle('s', retry(1000));
-      expect(answer).toMatchObject({
-        ready: [],
-        delayed: { afterMs: 1000, task: { id: 's', attempt: 2, priority: 2 } },
-      });
+      expect(answer).toMatchObject({ ready: [], retryInMs: 1000 });
       const due_at = new Date(world.now() + 1000).toISOString();
       expect(await store.find('s')).toMatchObject({ status: 'retrying', failed_attempts: 1, error: ERROR, due_at });
       expect(await store.counts()).toMatchObject({ ready: [0, 0, 0, 0], timers: 1 });
       world.pass(1000);
+      await store.release(10);
       const second = await stage().claim('s');
       expect(await store.counts()).toMatchObject({ ready: [0, 0, 0, 0], timers: 0 });
       expect(second).toMatchObject({ attempt: 2, failedAttempts: 1, waitedMs: 0 });
@@ -548,7 +545,7 @@ function testSettling(stage: () => Stage): void {
 
     it('hands a task back without a failed attempt', async () => {
       expect(await stage().run('s', { do: 'hand_back' })).toEqual(['s']);
-      expect(await stage().store.find('s')).toMatchObject({ status: 'ready', failed_attempts: 0 });
+      expect(await stage().store.find('s')).toMatchObject({ status: 'dispatched', failed_attempts: 0 });
       expect(await stage().claim('s', 'ben-1')).toMatchObject({ attempt: 2, failedAttempts: 0 });
     });
 
@@ -615,6 +612,7 @@ function testSettling(stage: () => Stage): void {
         await stage().settle('t', retry(1000));
         expect(await store.once('t', token, key)).toEqual({ outcome: 'stale' });
         world.pass(1000);
+        await store.release(10);
         const second = await stage().claim('t');
         expect(await store.once('t', token, key)).toEqual({ outcome: 'stale' });
         expect(await store.once('t', second.token, key)).toMatchObject({ outcome: 'kept' });
@@ -702,6 +700,8 @@ function testResultsOfSteps(stage: () => Stage): void {
       expect(await store.expire(10)).toBe(0);
       world.pass(2);
       expect(await store.expire(10)).toBe(3);
+      // A manager drops the empty list from its index.
+      await store.due(10);
       expect(await world.stored()).toEqual([]);
     });
   });

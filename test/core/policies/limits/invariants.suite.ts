@@ -152,9 +152,9 @@ class Workload {
 
   async #check(): Promise<void> {
     const { store, limits } = this.#world;
-    const inState = async (state: 'ready' | 'limited' | 'blocked') =>
-      (await store.list({ states: [state], limit: 1000 })).map(({ id }) => id);
-    [this.#ready, this.#limited] = await Promise.all([inState('ready'), inState('limited')]);
+    const inState = async (...states: ('ready' | 'dispatched' | 'limited' | 'blocked')[]) =>
+      (await store.list({ states, limit: 1000 })).map(({ id }) => id);
+    [this.#ready, this.#limited] = await Promise.all([inState('ready', 'dispatched'), inState('limited')]);
     expect((await inState('blocked')).sort()).toEqual(this.#behind().sort());
     for (const [n, state] of (await Promise.all(KEYS.map((key) => limits.find(key)))).entries()) {
       expect(state?.inUse ?? 0).toBe(this.#users(KEYS[n]!).length);

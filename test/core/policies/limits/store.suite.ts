@@ -118,7 +118,7 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
       expect(await state('t1')).toBe('limited');
       expect([await world.limits.resume('gpu'), await world.limits.resume('gpu')]).toEqual([true, false]);
       await release();
-      expect(await state('t1')).toBe('ready');
+      expect(await state('t1')).toBe('dispatched');
     });
   });
 
@@ -167,7 +167,7 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
       await submitAll(['t1', 't2', 't3']);
       await stage.claim('t1');
       await settle('t1', { do: 'hand_back' });
-      expect(await states('t1', 't3')).toEqual(['ready', 'limited']);
+      expect(await states('t1', 't3')).toEqual(['dispatched', 'limited']);
       await stage.claim('t1');
       await world.store.rescue('ann-1', 5, 100);
       expect(await states('t1', 't3')).toEqual(['ready', 'limited']);
@@ -176,13 +176,23 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
     it('a retry waits in the store, and goes through admission again', async () => {
       await submitAll(['t1', 't2', 't3']);
       await stage.claim('t1');
-      expect((await settle('t1', retry(1000))).delayed).toBeUndefined();
+      expect((await settle('t1', retry(1000))).retryInMs).toBe(1000);
       expect(await states('t1', 't3')).toEqual(['retrying', 'ready']);
       world.pass(1000);
       expect((await release()).ready).toEqual([]);
       expect(await state('t1')).toBe('limited');
       await stage.claim('t2');
       expect((await settle('t2')).ready.map(({ id }) => id)).toEqual(['t1']);
+    });
+
+    it('a pick obeys a limit that was lowered after its task was listed', async () => {
+      await submitAll(['t1', 't2', 't3']);
+      for (const id of ['t1', 't2']) await stage.run(id, { do: 'hand_back' });
+      await world.limits.set('gpu', { concurrency: 1 });
+      const request = { holder: 'ann-1', agent: 'ann', kind: 'started', priority: 2, capabilities: ['build'] } as const;
+      const picked = await Promise.all([world.store.pick(request), world.store.pick(request)]);
+      expect(picked.map(({ task }) => task?.id)).toEqual(['t1', undefined]);
+      expect(await states('t1', 't2', 't3')).toEqual(['running', 'limited', 'limited']);
     });
 
     it('a redriven task goes through admission like any other', async () => {

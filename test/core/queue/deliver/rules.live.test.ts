@@ -7,13 +7,14 @@ import type { NewTask } from '../../../../src/core/queue/submit/store.js';
 import type { Grant } from '../../../../src/core/queue/task/store-types.js';
 import { RedisAgentStore } from '../../../../src/core/registry/redis-store.js';
 import { liveTasks } from '../../../support/live-tasks.js';
-import { AVOID_MS, LAST_AVOID_MS } from '../../../support/script-constants.js';
+import { AVOID_MS, LAST_AVOID_MS, LIST_CHECK_MS } from '../../../support/script-constants.js';
 import { aContext, aTask } from '../../../support/task-stage.js';
 import { RULES } from '../../policies/breakers/store.suite.js';
 import { aCapability, aCard } from '../../registry/store-world.js';
 
 const [ANN, BOB] = ['ann-aaaaaa', 'bob-aaaaaa'];
-const LEASE_MS = 60_000;
+const BUS_ANN = 'bus:ann';
+const LEASE_MS = 120_000;
 
 const STORES = {
   async memory() {
@@ -36,32 +37,34 @@ async function start({ tasks }: Stores, holder: string, task: NewTask): Promise<
   return answer as Grant;
 }
 
-/** Each resolves to whether 'ann' gets the ready task 't'. */
+const PICK = { agent: 'ann', priority: 2, capabilities: ['build'] } as const;
+
+/** Each resolves to whether 'ann' gets the listed task 't'. */
 const PATHS = {
   claim: async ({ tasks }: Stores) =>
     (await tasks.claim({ id: 't', holder: ANN, redelivered: false })).outcome === 'granted',
-  async pick({ tasks, agents }: Stores) {
-    await agents.reserve('build', 't');
-    const request = { holder: ANN, agent: 'ann', kind: 'started', priority: 2, capabilities: ['build'] } as const;
-    return (await tasks.pick(request)) !== undefined;
-  },
+  pick: async ({ tasks }: Stores) => (await tasks.pick({ ...PICK, holder: ANN, kind: 'started' })).task !== undefined,
   assign: async ({ tasks }: Stores) => (await tasks.held(ANN)).includes('t'),
-  reserve: async ({ agents }: Stores) => 'agent' in (await agents.reserve('build', 't')),
+  /** On this path 'ann' is a bus-only agent. */
+  async handOver({ tasks, clock }: Stores) {
+    clock.advance(LIST_CHECK_MS);
+    return (await tasks.due(10)).some(({ task }) => task.id === 't' && !task.isListed);
+  },
 };
 type Path = keyof typeof PATHS;
 const ALL = Object.keys(PATHS) as Path[];
 
 interface Row {
   readonly task?: Partial<NewTask>;
-  /** Where the first attempt fails. Default: on 'bob', which is full afterwards. */
-  readonly failsOn?: string;
-  readonly before?: (stores: Stores) => Promise<unknown>;
+  /** Otherwise the first attempt fails on 'bob', which is full afterwards. */
+  readonly failsOnAnn?: true;
+  readonly before?: (stores: Stores, ann: string) => Promise<unknown>;
   readonly failsTwice?: true;
   readonly waitMs?: number;
   readonly gets: readonly Path[];
 }
 
-const stall = ({ agents }: Stores) => agents.beat(ANN, LEASE_MS, 3000);
+const stall = ({ agents }: Stores, ann: string) => agents.beat(ann, LEASE_MS, 3000);
 const sicken = ({ agents }: Stores) => agents.setHealth('ann', 'unhealthy');
 const ROWS: Record<string, Row> = {
   'is free': { gets: ALL },
@@ -70,26 +73,38 @@ const ROWS: Record<string, Row> = {
   'is not the addressee': { task: { assignedTo: 'bob' }, gets: [] },
   'is draining': { before: ({ agents }) => agents.setDraining('ann', true), gets: [] },
   'is stalled': { before: stall, gets: ['claim', 'pick'] },
-  'was stalled': { before: (stores) => stall(stores).then(() => stores.agents.beat(ANN, LEASE_MS)), gets: ALL },
-  'has no lease': { before: ({ agents }) => agents.beat(ANN, 0), gets: ['claim', 'pick'] },
+  'was stalled': {
+    before: (stores, ann) => stall(stores, ann).then(() => stores.agents.beat(ann, LEASE_MS)),
+    gets: ALL,
+  },
+  'has no lease': { before: ({ agents }, ann) => agents.beat(ann, 0), gets: ['claim', 'pick'] },
   'is unhealthy': { before: sicken, gets: ALL },
   'is unhealthy, for least-connections': { task: { leastConnections: true }, before: sicken, gets: [] },
   'has an open breaker': {
     before: ({ breakers }) => breakers.open('build@ann', { by: 'test', reason: 'test', rules: RULES }),
     gets: ['claim'],
   },
-  'has failed the task': { failsOn: ANN, gets: [] },
-  'has failed the task, on a route': { task: { requires: 'eu' }, failsOn: ANN, gets: [] },
-  'has failed the task, which has waited since': { failsOn: ANN, waitMs: AVOID_MS, gets: ['claim', 'pick', 'reserve'] },
-  'would get the last attempt': { failsOn: ANN, failsTwice: true, waitMs: LAST_AVOID_MS - 1, gets: [] },
+  'has failed the task': { failsOnAnn: true, gets: [] },
+  'has failed the task, on a route': { task: { requires: 'eu' }, failsOnAnn: true, gets: [] },
+  'has failed the task, which has waited since': {
+    failsOnAnn: true,
+    waitMs: AVOID_MS,
+    gets: ['claim', 'pick', 'handOver'],
+  },
+  'would get the last attempt': {
+    failsOnAnn: true,
+    failsTwice: true,
+    waitMs: LAST_AVOID_MS - LIST_CHECK_MS - 1,
+    gets: [],
+  },
   'would get the last attempt, which has waited': {
-    failsOn: ANN,
+    failsOnAnn: true,
     failsTwice: true,
     waitMs: LAST_AVOID_MS,
-    gets: ['claim', 'pick', 'reserve'],
+    gets: ['claim', 'pick', 'handOver'],
   },
   'has failed the task, beside a draining peer': {
-    failsOn: ANN,
+    failsOnAnn: true,
     before: ({ agents }) => agents.setDraining('bob', true),
     gets: ALL,
   },
@@ -98,23 +113,25 @@ const ROWS: Record<string, Row> = {
 async function gets(
   stores: Stores,
   path: Path,
-  { task, failsOn = BOB, failsTwice, before, waitMs = 0 }: Row,
+  { task, failsOnAnn, failsTwice, before, waitMs = 0 }: Row,
 ): Promise<boolean> {
   const { tasks, agents, clock } = stores;
+  const ann = path === 'handOver' ? BUS_ANN : ANN;
+  const failsOn = failsOnAnn ? ann : BOB;
   for (const [agent, instance, tags] of [
-    ['ann', ANN, ['eu']],
+    ['ann', ann, ['eu']],
     ['bob', BOB, ['eu', 'gpu']],
   ] as const) {
     await agents.join(
       aCard(agent, { capabilities: [aCapability('build')], capacity: 1, tags: [...tags] }),
       instance,
-      'full',
+      instance === BUS_ANN ? 'bus' : 'full',
       LEASE_MS,
     );
     await tasks.setOpenings({ agent, instance, capabilities: [{ name: 'build', slots: 1, urgent: 1 }] });
   }
-  // With a limit, a retry waits in the store instead of the broker, and so can take every path.
-  const { token } = await start(stores, failsOn, aTask('t', { ...task, limit: 'any' }));
+  // A retry is listed, and so can take every path.
+  const { token } = await start(stores, failsOn, aTask('t', task));
   const verdict = { do: 'retry', afterMs: 100, error: { code: 'ENOSPC', message: 'No space left.' } } as const;
   await tasks.settle({ id: 't', token, holder: failsOn, verdict });
   if (failsTwice) {
@@ -125,9 +142,7 @@ async function gets(
     await tasks.settle({ ...second, holder: failsOn, verdict });
   }
   await start(stores, BOB, aTask('long'));
-  // A task on a route is listed only while its agents are full.
-  if (path === 'pick') await start(stores, ANN, aTask('ending'));
-  await before?.(stores);
+  await before?.(stores, ann);
   clock.advance(100);
   await tasks.release(10, path === 'assign');
   clock.advance(waitMs);
@@ -137,84 +152,14 @@ async function gets(
 describe.each(Object.entries(STORES))('in %s', (_, open) => {
   it('a route keeps its order during a pause', async () => {
     const { tasks, agents, clock, close } = await open();
-    for (const id of ['a', 'b', 'c']) {
-      await tasks.submit(aTask(id, { leastConnections: true }), aContext(), '');
-      await agents.reserve('build', id);
-    }
+    for (const id of ['a', 'b', 'c']) await tasks.submit(aTask(id, { leastConnections: true }), aContext(), '');
     await agents.setPaused('build', true);
     clock.advance(1000);
     await tasks.due(10);
     await agents.setPaused('build', false);
-    const picked = await tasks.pick({
-      holder: ANN,
-      agent: 'ann',
-      kind: 'addressed',
-      priority: 2,
-      capabilities: ['build'],
-    });
+    const picked = await tasks.pick({ ...PICK, holder: ANN, kind: 'new' });
     await close();
-    expect(picked?.task.id).toBe('a');
-  });
-
-  it.each([
-    ['waits for a full peer', { hasPeer: true }, { none: 'listed' }],
-    ['waits for a full peer, although its agent has restarted', { hasPeer: true, restarts: true }, { none: 'listed' }],
-    ['returns to its agent if the message was lost', { hasPeer: true, isLost: true }, { agent: 'ann' }],
-    ['returns to a sole agent', {}, { agent: 'ann' }],
-  ])('a task whose reservation has expired %s', async (_, given: Record<string, boolean>, expected) => {
-    const stores = await open();
-    const { tasks, agents, close } = stores;
-    const join = (agent: string, instance: string) =>
-      agents.join(aCard(agent, { capabilities: [aCapability('build')], capacity: 1 }), instance, 'full', LEASE_MS);
-    await join('ann', ANN);
-    if (given.hasPeer) {
-      await join('bob', BOB);
-      await start(stores, BOB, aTask('long'));
-    }
-    await tasks.submit(aTask('t', { leastConnections: true }), aContext(), '');
-    const answers = [await agents.reserve('build', 't')];
-    if (given.restarts) {
-      await agents.leave('ann', ANN, 'stopped');
-      await join('ann', 'ann-bbbbbb');
-    }
-    answers.push(await agents.reserve('build', 't', given.isLost));
-    answers.push(await agents.reserve('build', 't', given.isLost));
-    await close();
-    expect(answers).toEqual([{ agent: 'ann' }, expected, { agent: 'ann' }]);
-  });
-
-  it('a listed task prefers a busier agent to the one that let its reservation expire', async () => {
-    const stores = await open();
-    const { tasks, agents, close } = stores;
-    const card = (agent: string) => aCard(agent, { capabilities: [aCapability('build')], capacity: 2 });
-    await agents.join(card('ann'), ANN, 'full', LEASE_MS);
-    await agents.join(card('bob'), BOB, 'full', LEASE_MS);
-    await start(stores, BOB, aTask('long'));
-    const { token } = await start(stores, BOB, aTask('short'));
-    await tasks.submit(aTask('t', { leastConnections: true }), aContext(), '');
-    const answers = [await agents.reserve('build', 't'), await agents.reserve('build', 't')];
-    await tasks.settle({ id: 'short', token, holder: BOB, verdict: { do: 'complete', output: '1' } });
-    answers.push(await agents.reserve('build', 't'));
-    await close();
-    expect(answers).toEqual([{ agent: 'ann' }, { none: 'listed' }, { agent: 'bob' }]);
-  });
-
-  it('a task does not return to any agent that let a reservation expire', async () => {
-    const stores = await open();
-    const { tasks, agents, close } = stores;
-    for (const agent of ['ann', 'bob', 'cid', 'dan'])
-      await agents.join(
-        aCard(agent, { capabilities: [aCapability('build')], capacity: 2 }),
-        `${agent}-aaaaaa`,
-        'full',
-        LEASE_MS,
-      );
-    await start(stores, 'dan-aaaaaa', aTask('long'));
-    await tasks.submit(aTask('t', { leastConnections: true }), aContext(), '');
-    const chosen = [];
-    for (let n = 0; n < 4; n++) chosen.push(((await agents.reserve('build', 't')) as { agent: string }).agent);
-    await close();
-    expect([chosen.slice(0, 3).sort(), chosen[3]]).toEqual([['ann', 'bob', 'cid'], 'dan']);
+    expect(picked.task?.id).toBe('a');
   });
 
   it.each(Object.entries(ROWS))('an agent that %s', async (_, row) => {

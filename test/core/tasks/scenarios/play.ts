@@ -6,12 +6,14 @@
 //   claim a by ann [again]      again: the message is a redelivery
 //   complete|fail|give-up|hand-back a [by ann] [late]
 //                               claims an unclaimed task first; late: uses the token of an older attempt
-//   complete a, next build      also claims the next task if it needs one of these capabilities
+//   pick new|started 2 by ann   picks a task of that kind and class from the agent's lists
+//   shelve a                    its agent has read its message, and has no slot for it
 //   redrive a 1                 redrives the task's first death
 //   wait 5s                     fires timers, timeouts and deadlines
 //   approve|cancel a, lose ann, watch a, dispatch a, relay
 
 import { type AttemptEnd, type SettleContext, verdictOf } from '../../../../src/core/queue/attempt/rules/verdict.js';
+import type { PickKind } from '../../../../src/core/queue/routing/pick-lists.js';
 import type { NewTask } from '../../../../src/core/queue/submit/store.js';
 import type { TaskStore } from '../../../../src/core/stores.js';
 import type { FailureRule } from '../../../../src/core/tasks/contract.js';
@@ -58,6 +60,11 @@ export class Play {
         return this.#submit(words, verb === 'append');
       case 'claim':
         return this.#claim(rest[0]!, rest[2] ?? 'ann', rest.includes('again'));
+      case 'pick':
+        return this.#pick(rest[0] as PickKind, Number(rest[1]) as NewTask['priority'], rest[3]!);
+      case 'shelve':
+        await this.#store.claim({ id: idOf(words), holder: 'ann', redelivered: false, shelves: true });
+        return '';
       case 'approve':
         return ignoring('approved', (await this.#store.approve(idOf(words), {})).outcome);
       case 'cancel':
@@ -100,13 +107,16 @@ export class Play {
     return `attempt ${answer.attempt}`;
   }
 
+  async #pick(kind: PickKind, priority: NewTask['priority'], agent: string): Promise<string> {
+    const { task } = await this.#store.pick({ holder: agent, agent, kind, priority, capabilities: ['build'] });
+    return task === undefined ? '' : `attempt ${task.attempt}`;
+  }
+
   async #settle(verb: string, words: string): Promise<string> {
-    const [who = '', next] = words.split(', next ');
-    const [key = '', ...how] = who.split(' ');
+    const [key = '', ...how] = words.split(' ');
     const id = idOf(key);
     const late = how.includes('late');
-    if (!late && ['ready', 'retrying'].includes((await this.#record(id))?.state ?? ''))
-      await this.#claim(key, how[1] ?? 'ann', false);
+    if (!late && (await this.#record(id))?.state === 'ready') await this.#claim(key, how[1] ?? 'ann', false);
     const record = await this.#record(id);
     if (record === undefined) return 'unknown';
     const about = this.#about(record.failed, record.task.maxAttempts);
@@ -115,10 +125,8 @@ export class Play {
       token: late ? this.#oldTokens.get(id)! : record.token,
       holder: record.holder ?? 'ann',
       verdict: verdictOf(ENDS[verb]!, about),
-      ...(next === undefined ? {} : { takeNext: next.split(' ') }),
     };
     const answer = await this.#store.settle(settlement);
-    if (answer.next !== undefined) return `next ${keyOf(answer.next.task.id)}`;
     if (verb === 'hand-back' && answer.outcome === 'settled') return `given back, ready ${ids(answer.ready)}`;
     return answer.outcome === 'settled' ? '' : `ignored: ${answer.outcome}`;
   }

@@ -1,5 +1,6 @@
-// Contract tests for every RoutingStore, together with the AgentStore that records the choices.
+// Contract tests for every RoutingStore, together with the picks that record the choices.
 
+import type { NewTask } from '../../../../../src/core/queue/submit/store.js';
 import type { AgentStore } from '../../../../../src/core/registry/store.js';
 import type { TaskStore } from '../../../../../src/core/stores.js';
 import type { RoutingStore } from '../../../../../src/modules/automation/autonomy/routing/redis-store.js';
@@ -25,12 +26,18 @@ export function testRoutingStore(make: () => Promise<RoutingWorld>): void {
   });
   afterEach(() => world.close());
 
-  const reserve = async (from: number, count: number): Promise<string[]> => {
-    const taken: string[] = [];
-    for (let i = from; i < from + count; i++) {
-      await world.tasks.submit(aTask(`t${i}`, { capability: CAPABILITY, leastConnections: true }), aContext(), '');
-      taken.push(((await world.agents.reserve(CAPABILITY, `t${i}`)) as { agent: string }).agent);
+  /** Submits a task, and lets both agents ask for it. Resolves to the one that gets it. */
+  const run = async (id: string, over: Partial<NewTask> = {}): Promise<string> => {
+    await world.tasks.submit(aTask(id, { capability: CAPABILITY, leastConnections: true, ...over }), aContext(), '');
+    const request = { kind: 'new', priority: 2, capabilities: [CAPABILITY] } as const;
+    for (const agent of ['bob', 'ann']) {
+      if ((await world.tasks.pick({ ...request, agent, holder: `${agent}-aaaaaa` })).task !== undefined) return agent;
     }
+    return 'nobody';
+  };
+  const place = async (from: number, count: number): Promise<string[]> => {
+    const taken: string[] = [];
+    for (let i = from; i < from + count; i++) taken.push(await run(`t${i}`));
     return taken;
   };
   const saveStats = (share: number | 'off', costs: Record<string, number>) =>
@@ -38,11 +45,11 @@ export function testRoutingStore(make: () => Promise<RoutingWorld>): void {
 
   it('records where tasks go while still routing by load', async () => {
     const { store } = world;
-    const [first] = await reserve(0, 1);
+    const [first] = await place(0, 1);
     expect(await store.capabilities()).toEqual([CAPABILITY]);
     expect(await store.chosen(CAPABILITY)).toEqual([{ task: 't0', attempt: 1, agent: first }]);
     await saveStats(0, { ann: 10, bob: 1000 });
-    expect((await reserve(1, 9)).filter((agent) => agent === 'bob').length).toBeGreaterThanOrEqual(4);
+    expect((await place(1, 9)).filter((agent) => agent === 'bob').length).toBeGreaterThanOrEqual(4);
     const choices = await store.chosen(CAPABILITY);
     expect(choices.filter(({ cheapest }) => cheapest === 'ann')).toHaveLength(9);
     await store.forget(CAPABILITY, choices);
@@ -51,11 +58,11 @@ export function testRoutingStore(make: () => Promise<RoutingWorld>): void {
 
   it('routes most tasks to the cheapest agent when enabled, and none when that agent is full', async () => {
     await saveStats(100, { ann: 10, bob: 1000 });
-    expect(new Set(await reserve(0, 20))).toEqual(new Set(['ann']));
+    expect(new Set(await place(0, 20))).toEqual(new Set(['ann']));
     await world.agents.join(aCard('ann', { capacity: 20 }), 'ann-aaaaaa', 'full', 60_000);
-    expect(new Set(await reserve(20, 5))).toEqual(new Set(['bob']));
+    expect(new Set(await place(20, 5))).toEqual(new Set(['bob']));
     await saveStats(0, { ann: 10, bob: 1000 });
-    expect(await reserve(25, 1)).toEqual(['bob']);
+    expect(await place(25, 1)).toEqual(['bob']);
   });
 
   it('routes by the value of a label, and a value that is new by load', async () => {
@@ -64,11 +71,7 @@ export function testRoutingStore(make: () => Promise<RoutingWorld>): void {
     await world.store.saveStats(CAPABILITY, EMPTY_STATS, { ...prefers('ann'), byLabel: { label: 'language', values } });
     const agentsFor = async (kind: string, labels: Record<string, string>): Promise<Set<unknown>> => {
       const taken = new Set();
-      for (let i = 0; i < 6; i++) {
-        const task = aTask(`${kind}${i}`, { capability: CAPABILITY, leastConnections: true });
-        await world.tasks.submit({ ...task, lineage: { labels } }, aContext(), '');
-        taken.add(((await world.agents.reserve(CAPABILITY, task.id)) as { agent: string }).agent);
-      }
+      for (let i = 0; i < 6; i++) taken.add(await run(`${kind}${i}`, { lineage: { labels } }));
       return taken;
     };
     expect(await agentsFor('go', { language: 'go 1.24' })).toEqual(new Set(['bob']));
@@ -78,15 +81,15 @@ export function testRoutingStore(make: () => Promise<RoutingWorld>): void {
 
   it('prefers a slightly more expensive agent to a busy agent', async () => {
     await saveStats(100, { ann: 10, bob: 11 });
-    expect(new Set(await reserve(0, 40))).toEqual(new Set(['ann', 'bob']));
+    expect(new Set(await place(0, 40))).toEqual(new Set(['ann', 'bob']));
   });
 
   it('records nothing when disabled, and at most 100 choices', async () => {
     await saveStats('off', {});
-    await reserve(0, 2);
+    await place(0, 2);
     expect(await world.store.chosen(CAPABILITY)).toEqual([]);
     await saveStats(0, {});
-    await reserve(2, 110);
+    await place(2, 110);
     expect(await world.store.chosen(CAPABILITY)).toHaveLength(100);
   });
 

@@ -1,0 +1,101 @@
+// Contract tests for the listed tasks of bus-only agents, which cannot pick.
+
+import type { ReadyTask } from '../../../../src/core/queue/task/store-types.js';
+import { ASK_MS, LIST_CHECK_MS } from '../../../support/script-constants.js';
+import { aTask } from '../../../support/task-stage.js';
+import { BALANCED, type Fleet, LEASE_MS } from './fleet.js';
+
+const CAT = 'bus:cat';
+
+export function testBusOnly(fleet: () => Fleet): void {
+  /** The tasks for which a manager's next check publishes a message. */
+  async function relayed(): Promise<ReadyTask[]> {
+    fleet().pass(LIST_CHECK_MS);
+    return (await fleet().tasks.due(10)).map(({ task }) => task).filter(({ isListed }) => !isListed);
+  }
+  const ask = (id: string, nonce = 7) => fleet().tasks.claim({ id, holder: CAT, redelivered: false, nonce });
+  const beat = () => fleet().tasks.rescue(CAT, 5, 10, false, { holding: [], leaseMs: LEASE_MS });
+
+  describe('a bus-only agent', () => {
+    beforeEach(() => fleet().join('cat', { capacity: 1 }, 0, 'bus'));
+
+    it('gets a routed task by an assignment whose message goes to its inbox', async () => {
+      await fleet().submit('t', BALANCED);
+      expect(await relayed()).toMatchObject([{ id: 't', attempt: 1, assignedTo: 'cat', body: aTask('t').body }]);
+      expect(await fleet().loads()).toEqual({ cat: 1 });
+      expect(await ask('t')).toEqual({ outcome: 'held', by: CAT, first: true });
+      expect(await ask('t')).toEqual({ outcome: 'held', by: CAT });
+      expect(await ask('t', 8)).toEqual({ outcome: 'held', by: CAT, second: true });
+    });
+
+    it('gets one task per free slot, most urgent first, and the next one with its settlement', async () => {
+      await fleet().submit('old', BALANCED);
+      await fleet().submit('urgent', { ...BALANCED, priority: 1 });
+      expect(await relayed()).toMatchObject([{ id: 'urgent' }]);
+      expect(await relayed()).toEqual([]);
+      await ask('urgent');
+      expect((await fleet().settle('cat', 'urgent')).ready).toMatchObject([{ id: 'old', assignedTo: 'cat' }]);
+    });
+
+    it('gets the most urgent task of all its lists', async () => {
+      await fleet().join('cat', { capacity: 1, tags: ['eu', 'gpu'] }, 0, 'bus');
+      await fleet().submit('low', { requires: 'eu', priority: 3 });
+      await fleet().submit('middle', { requires: 'eu', priority: 2 });
+      await fleet().submit('urgent', { requires: 'gpu', priority: 0 });
+      await fleet().submit('high', { requires: 'gpu', priority: 1 });
+      expect(await relayed()).toMatchObject([{ id: 'urgent' }]);
+      await ask('urgent');
+      expect((await fleet().settle('cat', 'urgent')).ready).toMatchObject([{ id: 'high' }]);
+    });
+
+    it('gets a listed task without a route as a plain message', async () => {
+      await fleet().join('ann', { capacity: 1 });
+      await fleet().settle('ann', await fleet().start('ann', 't'), { do: 'hand_back' });
+      await fleet().agents.leave('ann', 'ann-aaaaaa', 'stopped');
+      const [task] = await relayed();
+      expect(task).toMatchObject({ id: 't', attempt: 2, body: aTask('t').body });
+      expect([task!.assignedTo, await fleet().loads()]).toEqual([undefined, { cat: 0 }]);
+      expect(await ask('t')).toMatchObject({ outcome: 'granted', attempt: 2 });
+    });
+
+    it('gets the tasks of its own list', async () => {
+      await fleet().submit('t', { assignedTo: 'cat' });
+      await fleet().tasks.messageGone('t');
+      expect(await relayed()).toMatchObject([{ id: 't', assignedTo: 'cat' }]);
+      expect(await ask('t')).toMatchObject({ outcome: 'granted', attempt: 1 });
+    });
+
+    it('gets no task that a less loaded agent can pick', async () => {
+      await fleet().join('cat', { capacity: 2 }, 1, 'bus');
+      await fleet().join('ann');
+      await fleet().submit('t', BALANCED);
+      expect(await relayed()).toEqual([]);
+      expect(await fleet().pick('ann')).toBe('t');
+    });
+
+    it('loses an assigned task that it does not ask for, which uses no attempt', async () => {
+      await fleet().submit('t', BALANCED);
+      await relayed();
+      await fleet().join('ann');
+      fleet().pass(ASK_MS - 1);
+      expect((await beat()).rescued).toEqual([]);
+      fleet().pass(1);
+      expect((await beat()).rescued).toMatchObject([{ id: 't', attempt: 1, isListed: true }]);
+      expect(await relayed()).toEqual([]);
+      expect(await fleet().pick('ann')).toBe('t');
+      expect(await fleet().tasks.find('t')).toMatchObject({ attempt: 1, failed_attempts: 0, lost_attempts: 0 });
+    });
+
+    it('has the whole timeout of an assigned task from its request', async () => {
+      await fleet().submit('t', { ...BALANCED, timeoutMs: 100 });
+      await relayed();
+      fleet().pass(1000);
+      expect(await fleet().tasks.overdue(0, 10)).toEqual([]);
+      await ask('t');
+      fleet().pass(99);
+      expect(await fleet().tasks.overdue(0, 10)).toEqual([]);
+      fleet().pass(1);
+      expect(await fleet().tasks.overdue(0, 10)).toMatchObject([{ id: 't', cause: 'timeout' }]);
+    });
+  });
+}

@@ -1,0 +1,3 @@
+// Runs the tests of this folder's Redis store on the embedded server.
+import '../../../support/on-embedded.js';
+import './redis-store.live.test.js';
