@@ -125,7 +125,8 @@ it('Redis keys and channels keep their names and types', () => {
   ]);
   const now = Object.fromEntries(all);
   // Only releases up to 0.4 wrote the keys `unplaced`, which expire within an hour. A channel stores nothing.
-  const retired = /^muster:(unplaced|instance:#counts):/;
+  // The sets `reserved` only repeated a field of their tasks, and were deleted when their agent left.
+  const retired = /^muster:(unplaced|reserved|instance:#counts):/;
   const changes = (before: unknown) => lost(before, now).filter((change) => !retired.test(change));
   expect(changesSinceReleases('redis', now, changes)).toEqual([]);
 });

@@ -23,7 +23,6 @@ const PASSING = [
   'open',
   'dependents',
   'watchers',
-  'reserved',
   'using',
   'turns',
   'waiting',

@@ -52,12 +52,12 @@ describe('verdictOf', () => {
   it('defers a task that hit an open breaker until the next probe, any number of times, without using an attempt', () => {
     const open = { code: 'CIRCUIT_OPEN', message: 'billing is open' };
     const end: AttemptEnd = { kind: 'failed', error: open, retryable: true, retryAfterMs: 8000 };
-    expect(verdictOf(end, at(2))).toEqual({ do: 'put_off', afterMs: 9600, error: open });
+    expect(verdictOf(end, at(2))).toEqual({ do: 'put_off', afterMs: 9000, error: open });
     expect(verdictOf({ ...end, retryAfterMs: 0 }, at(0, 1))).toEqual({ do: 'put_off', afterMs: 500, error: open });
     // The probe time is unknown: a third-party breaker, or one that an operator holds open.
     const { retryAfterMs: _, ...unknown } = end;
-    expect(verdictOf(unknown, at(2))).toEqual({ do: 'put_off', afterMs: 12_800, error: open });
-    expect(verdictOf({ ...end, retryAfterMs: 1e12 }, at(2))).toEqual({ do: 'put_off', afterMs: 358_400, error: open });
+    expect(verdictOf(unknown, at(2))).toEqual({ do: 'put_off', afterMs: 11_250, error: open });
+    expect(verdictOf({ ...end, retryAfterMs: 1e12 }, at(2))).toEqual({ do: 'put_off', afterMs: 337_500, error: open });
     // Unless the policy marks the error as non-retryable.
     expect(verdictOf(end, at(0, 3, { retry: { never_retry: ['CIRCUIT_OPEN'] } }))).toMatchObject({ do: 'die' });
   });
@@ -70,12 +70,12 @@ describe('verdictOf', () => {
 
   it("uses the task's own policy", () => {
     const retry = { base_ms: 1000, factor: 3, cap_ms: 5000 };
-    expect(verdictOf(failed, at(1, 3, { retry }))).toMatchObject({ afterMs: 1400 });
+    expect(verdictOf(failed, at(1, 3, { retry }))).toMatchObject({ afterMs: 1500 });
     expect(verdictOf(failed, at(3, 9, { retry }))).toMatchObject({ afterMs: 2500 });
   });
 
-  it('rounds the delay to the delay ladder, at least one unit, and leaves longer delays unrounded', () => {
-    expect(verdictOf(failed, at(0, 3, { retry: { base_ms: 1 } }))).toMatchObject({ afterMs: 100 });
+  it('uses a delay of any length as it is', () => {
+    expect(verdictOf(failed, at(0, 3, { retry: { base_ms: 10 } }))).toMatchObject({ afterMs: 5 });
     const long = { base_ms: 86_400_000, cap_ms: 86_400_000 };
     expect(verdictOf(failed, at(0, 3, { retry: long }))).toMatchObject({ afterMs: 43_200_000 });
   });

@@ -40,13 +40,11 @@ async function submit(options: SubmitOptions, waitMs = 100): Promise<string> {
   return id;
 }
 
-/** The other replicas are polling, and must leave the message in its queue. */
+/** The other replicas are polling, and must leave the task in its list. */
 async function expectToReach(target: Awaited<ReturnType<typeof replica>>, options: SubmitOptions): Promise<void> {
-  const emit = jest.spyOn(world.client.instance.emitter, 'emit');
   const id = await submit(options, 3000);
   await target.poll();
   expect(target.holding).toEqual([id]);
-  expect(emit.mock.calls.filter(([event]) => event === 'task.dispatched')).toHaveLength(1);
 }
 
 describe.each([

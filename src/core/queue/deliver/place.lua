@@ -28,6 +28,11 @@ local function has_message(task)
   return tonumber(task.queued_for) == next_attempt(task) and not task.deaths and not task.submitted_priority
 end
 
+-- Managers run the tasks of a few capabilities (task/rules/of-managers.ts), and read only queues.
+local function is_of_managers(task)
+  return is_listed_in(',approval,callback,inbox,notify,trigger,', string.match(task.capability, '^muster%-(.+)') or '', ',')
+end
+
 -- Encodes a ready task for `readyTask` in task/answers.ts. Redis sends only the positions of a table, so scripts use its
 -- named fields. A listed task has no body here, since nobody publishes it.
 local function describe(id, task)
@@ -81,7 +86,8 @@ local function place_ready(id, task, ready, message)
   local is_new = state == 'dead' or state == 'blocked' or state == 'scheduled'
   local is_started = not is_new and (tonumber(task.attempt) or 0) > 0
   local check_at
-  if task.listed_in or not has_message(task) and (is_started or message or agent or waiting_route(id, task)) then
+  local needs_list = not has_message(task) and (is_started or message or agent or waiting_route(id, task))
+  if task.listed_in or needs_list and not is_of_managers(task) then
     local list = agent and own_list(agent) or list_of(id, task)
     check_at = lazy.lists.enter(id, task, list, is_started, message == 'read' or state ~= 'ready')
   end

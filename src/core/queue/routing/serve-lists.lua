@@ -14,9 +14,8 @@ local function needs_assignment(task, agent)
   return is_route(task.listed_in) or avoids_holder and not task.assigned_to
 end
 
-local function hand_over(id, task, agent, ready)
+local function hand_over(id, task, agent, is_assigned, ready)
   lazy.balance.taking(agent, id, task)
-  local is_assigned = needs_assignment(task, agent)
   unlist(id, task)
   local described = describe(id, task)
   if not is_assigned then
@@ -30,6 +29,18 @@ local function hand_over(id, task, agent, ready)
   ready[#ready + 1] = described
 end
 
+local function bus_only_last(agent) return is_bus_only(agent.instance) and 1 or 0 end
+
+-- A bus-only agent may run more tasks than it has declared. If no other kind of agent may take a task, it therefore waits
+-- in RabbitMQ instead of waiting for a free slot. -> whether it does
+local function queue_for_busy(id, task, ready)
+  if is_route(task.listed_in) then return false end
+  local agent = lazy.agents.choose(lazy.agents.offering(task.capability), id, task, bus_only_last)
+  if not agent or not is_bus_only(agent.instance) then return false end
+  hand_over(id, task, agent, false, ready)
+  return true
+end
+
 -- -> whether the task has found a free slot
 local function offer(id, task, ready)
   local passed = {}
@@ -37,7 +48,7 @@ local function offer(id, task, ready)
     local agent = lazy.lists.free_agent(id, task, true, passed)
     if not agent then return false end
     if is_bus_only(agent.instance) then
-      hand_over(id, task, agent, ready)
+      hand_over(id, task, agent, needs_assignment(task, agent), ready)
       return true
     end
     lazy.lists.wake(agent.instance)
@@ -64,7 +75,7 @@ local function serve(list, ready)
       unlist(id, task)
     elseif not owner_of(list) and list_of(id, task) ~= list then
       place_ready(id, task, {})
-    elseif not offer(id, task, ready) then
+    elseif not offer(id, task, ready) and not queue_for_busy(id, task, ready) then
       return true
     end
     if task.listed_in == list then skipped = skipped + 1 end

@@ -47,7 +47,6 @@ it('excludes only the failing agent, shows that in the registry, and readmits it
     (seen) => seen?.open_breakers !== undefined,
   );
   expect(record).toMatchObject({ open_breakers: ['work'] });
-  expect(await w.client.instance.ports.agents.reserve('work', 'nobody')).not.toEqual({ agent: 'bad' });
   const outcomes = await Promise.all(tasks.map((task) => w.client.outcome(task)));
   expect(outcomes.map(({ output }) => output)).toEqual(tasks.map(() => 'good'));
   expect(runs.bad).toBeLessThan(40);

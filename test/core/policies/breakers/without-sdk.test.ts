@@ -216,7 +216,6 @@ describe('with a bus-only agent', () => {
         ({ open_breakers }) => open_breakers !== undefined,
       ),
     ).toMatchObject({ open_breakers: ['mill'] });
-    expect(await w.client.instance.ports.agents.reserve('mill', 'nobody')).not.toEqual({ agent: 'pika' });
     expect(w.seen('breaker.opened', { breaker: FLEET })).toEqual([]);
   });
 });

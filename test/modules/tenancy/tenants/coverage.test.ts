@@ -24,7 +24,7 @@ const REDIS = {
   ),
   emptiedByCancelling: words(
     'orderQueue withheld suspended approvals ready timers deadlines releasing using turns waiting resumed lane lanes',
-    'sideLines invitations held reserved locks lock lockLine lockTicket lockInner locksOf locksOfTask',
+    'sideLines invitations held locks lock lockLine lockTicket lockInner locksOf locksOfTask',
     'lockChecks lockEnds lockTasks unlocked expiring backlogGroups backlogGroup backlogStarts',
   ),
   onlyIdsDigestsAndCounts: words(

@@ -88,11 +88,11 @@ export function testOverviewStore(make: () => Promise<OverviewWorld>): void {
     // They still count while they wait for a busy agent.
     world.pass(10_000);
     await stage.releaseAll();
-    expect([await stage.status('a'), await counted()]).toEqual(['ready', [['a', 2, held], ...others]]);
+    expect([await stage.status('a'), await counted()]).toEqual(['dispatched', [['a', 2, held], ...others]]);
     await stage.run('a', { do: 'suspend', for: [], afterMs: 1000 });
     world.pass(10_000);
     await stage.releaseAll();
-    expect([await stage.status('a'), await counted()]).toEqual(['ready', [['b', 1, held], ...others]]);
+    expect([await stage.status('a'), await counted()]).toEqual(['dispatched', [['b', 1, held], ...others]]);
   });
 
   it('counts the tasks that wait for a person', async () => {

@@ -170,9 +170,9 @@ export const unfinished: readonly Case[] = [
   ],
   [
     'no_manager',
-    'its message did not come back and nobody sends another',
+    'a retry is overdue',
     snapshot({ status: 'retrying', attempt: 1, failed_attempts: 1, due_at: ago(60_000) }, { managers: 0 }),
-    "Retrying: attempt 1 of 3 failed; it was due 1 min ago, but no agent took its message, and no manager is running to republish it: start one with 'muster manager'.",
+    "Retrying: attempt 1 of 3 failed; it was due 1 min ago, but no manager is running to release it: start one with 'muster manager'.",
   ],
   [
     'retrying',
@@ -247,7 +247,7 @@ export const unfinished: readonly Case[] = [
     'assigned_agent_next',
     'assigned to one who is free',
     snapshot({ assigned_to: 'ann' }, { agents: [free] }),
-    "Queued for 41 s: its message is in transit to agent 'ann', the only one that may run it; it has 1 free slot of 2.",
+    "Queued for 41 s: it is on its way to agent 'ann', the only one that may run it; it has 1 free slot of 2.",
   ],
   [
     'rate_limited',

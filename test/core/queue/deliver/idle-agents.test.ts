@@ -1,4 +1,5 @@
-// A task does not wait for an agent that leaves its reservation unused. Runs on virtual time.
+// A routed task does not wait for an agent that is notified of it and does not claim. Runs on virtual time.
+import { once } from 'node:events';
 import { agent, capability } from '../../../../src/index.js';
 import { httpAgentsOf } from '../../../../src/interfaces/http-agents/agents.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
@@ -11,7 +12,7 @@ beforeEach(async () => {
 });
 afterEach(() => world.close());
 
-it('dispatches a task again if its agent leaves before the confirm of its message is stored', async () => {
+it('starts a task on an agent that joins after the notified one has left', async () => {
   const { client } = world;
   const agents = httpAgentsOf(client.instance);
   const { instance } = await world.until(agents.register(CARD));
@@ -30,12 +31,20 @@ it('dispatches a task again if its agent leaves before the confirm of its messag
   await world.until(bob.stop());
 });
 
-it('sends ever fewer messages to a sole agent that does not claim', async () => {
+it('leaves a task to a less loaded agent for one second', async () => {
   const { client } = world;
-  const { agents, bus } = client.instance.ports;
-  const { instance } = await world.until(httpAgentsOf(client.instance).register(CARD));
-  await agents.beat(instance, 3_600_000);
-  await world.until(client.submit('job', {}, { requires: ['gpu'] }));
-  await world.advance(240_000);
-  expect(await bus.inspect('muster.inbox.ann')).toMatchObject({ messages: 6 });
+  const began: number[] = [];
+  const job = capability('job').handle((_, { signal }) => {
+    began.push(client.instance.ports.clock.now());
+    return once(signal, 'abort');
+  });
+  await world.until(agent('bob', job, { tags: ['gpu'], concurrency: 2 }).start(client));
+  await world.until(client.submit('job', {}, { route: 'least-connections' }));
+  await world.advance(100);
+  await world.until(httpAgentsOf(client.instance).register(CARD));
+  const submittedAt = client.instance.ports.clock.now();
+  await world.until(client.submit('job', {}, { route: 'least-connections' }));
+  await world.advance(3000);
+  expect(began[1]! - submittedAt).toBeGreaterThanOrEqual(1000);
+  expect(began[1]! - submittedAt).toBeLessThan(1600);
 });
