@@ -29,7 +29,6 @@ import { TopicPublisher } from './messaging/events/topics.js';
 import { RequestBreakers } from './messaging/requests/breakers.js';
 import { Mailbox } from './messaging/requests/mailbox.js';
 import { Requests } from './messaging/requests/requests.js';
-import { sendControl } from './messaging/requests/send-control.js';
 import { Breakers } from './policies/breakers/breakers.js';
 import { limitsOf } from './policies/breakers/capability.js';
 import { watchGates } from './policies/breakers/gate-watch.js';
@@ -50,6 +49,7 @@ import { Registry } from './registry/registry.js';
 import type { CoreStores } from './stores.js';
 import { TaskCommands } from './tasks/commands.js';
 import { PendingTasks } from './tasks/pending.js';
+import { hurryManagers, ingestCheck } from './tasks/unstored.js';
 import { recordAlarms } from './worker/outages/alarms.js';
 import type { WorkflowBackup } from './workflows/histories/backup.js';
 import { historyRecorder } from './workflows/histories/outside.js';
@@ -177,9 +177,7 @@ export abstract class CoreInstance {
       dispatch: (ready) => this.dispatcher.dispatch(ready),
       resubmit: (task) => this.taskCommands.submissions.storeAgain(task),
     });
-    this.arrivalOrder = new ArrivalOrder(ports, (manager) =>
-      inBackground(emitter, 'flush', sendControl(this, manager, { type: 'control', command: 'flush', id, from: id })),
-    );
+    this.arrivalOrder = new ArrivalOrder(clock, () => inBackground(emitter, 'flush', hurryManagers(this)));
     this.dispatcher = new Dispatcher({
       bus,
       tasks,
@@ -204,6 +202,7 @@ export abstract class CoreInstance {
       clock,
       relays: ports.relays,
       readOutbox: modules.readOutbox,
+      awaitIngest: ingestCheck(this),
       ending: this.ending,
     });
     this.outcomes = new Outcomes({

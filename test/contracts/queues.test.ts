@@ -7,7 +7,6 @@ import {
   capabilityTopology,
   feedTopology,
   inboxTopology,
-  ingestTopology,
   ladderTopology,
   pushedRequestsTopology,
 } from '../../src/base/bus/topology.js';
@@ -18,7 +17,6 @@ const quorum = (...topologies: Topology[]): number =>
 const fixed = quorum(
   baseTopology('muster'),
   ladderTopology('muster'),
-  ingestTopology('muster', 86_400_000),
   feedTopology('muster'),
   pushedRequestsTopology('muster'),
 );

@@ -131,11 +131,11 @@ it('Redis keys and channels keep their names and types', () => {
 });
 
 it('exchanges, queues and bindings keep their declarations, since RabbitMQ rejects different arguments', () => {
-  const { baseTopology, ladderTopology, feedTopology, capabilityTopology, capabilityReturns } = topology;
+  const { baseTopology, ladderTopology, feedTopology, capabilityTopology } = topology;
   const { inboxTopology, inboxReturns, instanceTopology } = topology;
   const parts = [
     ...[baseTopology, ladderTopology, feedTopology].map((part) => part('muster')),
-    ...[capabilityTopology, capabilityReturns].map((part) => part('muster', 'build')),
+    capabilityTopology('muster', 'build'),
     ...[inboxTopology, inboxReturns].map((part) => part('muster', 'ann')),
     instanceTopology('muster', 'ann-k3j9x2'),
   ];

@@ -7,8 +7,8 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Channel } from 'amqplib';
 import {
+  baseTopology,
   exchangeName,
-  ingestTopology,
   malformedQueue,
   submitQueue,
   taskQueue,
@@ -161,7 +161,7 @@ export class Foreign {
   unbindEntrances(): Promise<void> {
     const { prefix } = this;
     return this.#onChannel(async (channel) => {
-      await channel.deleteExchange(ingestTopology(prefix, 86_400_000).taps![0]!.name);
+      await channel.deleteExchange(baseTopology(prefix).taps![0]!.name);
       await channel.unbindQueue(unroutedQueue(prefix), exchangeName(prefix, 'unrouted'), '');
       await channel.unbindQueue(submitQueue(prefix), exchangeName(prefix, 'submit'), '#');
     });

@@ -2,7 +2,6 @@
 import { randomBytes } from 'node:crypto';
 import type { Redis } from 'ioredis';
 import { keysFor } from '../../src/app/catalog.js';
-import { ingestQueue } from '../../src/base/bus/names.js';
 import { baseTopology, delayQueues, feedQueue } from '../../src/base/bus/topology.js';
 import { keyPrefix, openRedis } from '../../src/base/redis/client.js';
 import { slotOf } from '../../src/base/redis/slot.js';
@@ -30,7 +29,6 @@ export function queuesOf(prefix: string, names: readonly string[]): string[] {
   return [
     ...topologies.flatMap(({ queues }) => queues.map(({ name }) => name)),
     feedQueue(prefix),
-    ingestQueue(prefix),
     // In the order in which messages pass through them.
     ...delayQueues(prefix).toReversed(),
     ...baseTopology(prefix).queues.map(({ name }) => name),

@@ -7,12 +7,10 @@ import type { Channel, Message } from 'amqplib';
 import type { Topology } from '../../src/base/bus/port.js';
 import {
   baseTopology,
-  capabilityReturns,
   capabilityTopology,
   feedTopology,
   inboxReturns,
   inboxTopology,
-  ingestTopology,
   ladderTopology,
   subscriptionReturns,
   subscriptionTopology,
@@ -27,13 +25,19 @@ export const emptyWorld = (settings: Settings = {}): Promise<World> =>
 
 const INBOX = 'inbox:';
 
+/** The recorder also runs on the source of releases up to 0.7.0, which declare these parts separately. */
+const earlier: {
+  readonly capabilityReturns?: (prefix: string, capability: string) => Topology;
+  readonly ingestTopology?: (prefix: string, retentionMs: number) => Topology;
+} = require('../../src/base/bus/topology.js');
+
 /** The exchanges, queues and bindings that the installation has, except those of subscriptions. */
 export async function topologyOf(w: World): Promise<Topology[]> {
   const { prefix } = w;
   const ofName = (name: string): Topology[] =>
     name.startsWith(INBOX)
       ? [inboxTopology, inboxReturns].map((part) => part(prefix, name.slice(INBOX.length)))
-      : [capabilityTopology, capabilityReturns].map((part) => part(prefix, name));
+      : [capabilityTopology, earlier.capabilityReturns].flatMap((part) => part?.(prefix, name) ?? []);
   const names = await w.redis.zrange(`${prefix}:queues`, '0', '-1');
   const parts = [baseTopology(prefix), ladderTopology(prefix), feedTopology(prefix), ...names.flatMap(ofName)];
   // Muster declares some queues only when it needs them.
@@ -55,7 +59,8 @@ export async function deliveryTopologyOf({ prefix, client }: World): Promise<Top
     subscriptionTopology(prefix, name, patterns),
     subscriptionReturns(prefix, name),
   ]);
-  return [ingestTopology(prefix, client.instance.config.MUSTER_RETENTION_MS), ...subscriptions];
+  const ingest = earlier.ingestTopology?.(prefix, client.instance.config.MUSTER_RETENTION_MS);
+  return ingest === undefined ? subscriptions : [ingest, ...subscriptions];
 }
 
 async function hasQueue(w: World, queue: string): Promise<boolean> {

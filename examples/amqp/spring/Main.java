@@ -31,6 +31,8 @@ void main(String[] args) throws InterruptedException {
   RABBIT.setReplyTimeout(10_000);
   RABBIT.addBeforePublishPostProcessors(message -> {
     message.getMessageProperties().setUserId(BROKER.getUsername());
+    // Spring's default priority of 0 would put the message behind all others on RabbitMQ 4.3.
+    message.getMessageProperties().setPriority(null);
     return message;
   });
   if (args[0].equals("serve")) new Agent(args[1], args[2], ConcurrentHashMap.newKeySet()).serve();

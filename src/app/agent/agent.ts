@@ -238,7 +238,7 @@ export class RunningAgent {
     await this.#intake.start();
     // A signal may have stopped the agent already.
     if (this.#stopping === undefined) this.#intake.open();
-    bindReturns(this.#instance, this.id, names);
+    bindReturns(this.#instance, this.id);
   }
 
   get #reserved(): number {

@@ -1,7 +1,6 @@
 // What the calls of one client share: its process, and on whose behalf it acts.
 import type { Calls } from '../../base/calls.js';
-import { BrokerRefused, Closed } from '../../base/errors/errors.js';
-import { propertyOf } from '../../base/errors/record.js';
+import { Closed } from '../../base/errors/errors.js';
 import type { Participant } from '../../base/participant.js';
 import type { Await } from '../../base/waiting.js';
 import { CallerContext } from '../../core/context/caller-context.js';
@@ -10,7 +9,6 @@ import type { LockHolder } from '../../core/policies/locks/keeper.js';
 import { orSurvivor } from '../../core/queue/task/merged.js';
 import type { Origin } from '../../core/queue/task/origin.js';
 import type { RunHandle } from '../../core/tasks/client.js';
-import { isNotFound } from '../../core/tasks/pending.js';
 import type { Instance } from '../instance.js';
 
 export const runIdOf = (run: Pick<RunHandle, 'id'> | string): string =>
@@ -18,9 +16,6 @@ export const runIdOf = (run: Pick<RunHandle, 'id'> | string): string =>
 
 export const outbox = () =>
   require('../../modules/database/outbox/write.js') as typeof import('../../modules/database/outbox/write.js');
-
-const unstored = () =>
-  require('../../modules/backlog/unstored.js') as typeof import('../../modules/backlog/unstored.js');
 
 export class Scope {
   readonly instance: Instance;
@@ -80,17 +75,7 @@ export class Scope {
 
   /** Changes a task or run, even if it is still in the outbox or was just published. */
   onceStored<T>(id: string, change: () => Promise<T>): Promise<T> {
-    return this.instance.pendingTasks.orRelayed(id, change).catch(async (error) => {
-      if (!isNotFound(error)) throw error;
-      const [ingest] = await Promise.allSettled([
-        unstored().requireIngested(this.instance, `'${id}' may yet run unchanged`),
-      ]);
-      return change().catch((again) => {
-        // Since RabbitMQ 4.2.6, only an operator's login may inspect the managers' queues.
-        const isUndecided = ingest.status === 'rejected' && propertyOf(ingest.reason, 'code') !== BrokerRefused.code;
-        throw isUndecided && isNotFound(again) ? ingest.reason : again;
-      });
-    });
+    return this.instance.pendingTasks.orRelayed(id, change);
   }
 
   awaitRelay(named: readonly (Pick<RunHandle, 'id'> | string | undefined)[]): Promise<void> {

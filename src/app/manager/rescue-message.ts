@@ -33,11 +33,10 @@ export async function rescueMessage(instance: Instance, delivery: Delivery): Pro
 
 /** Stores the task of another program's message. From then on it is like a task that was submitted for its agent. */
 async function rescuePublished(instance: Instance, delivery: Delivery): Promise<void> {
-  const { ports, config, arrivalOrder, taskCommands } = instance;
+  const { ports, config, taskCommands } = instance;
   const { message } = delivery;
   const read = toClaim(instance, message, decodeTask(message, { maxPayload: config.MUSTER_MAX_PAYLOAD }));
-  const stored = (await arrivalOrder.inOrder(read.id, read.message, () => storeDelivery(instance, read, delivery)))
-    ?.task;
+  const stored = (await storeDelivery(instance, read, delivery))?.task;
   if (stored === undefined) return;
   if (stored.expiresAt !== undefined && stored.expiresAt <= ports.clock.now())
     await taskCommands.expire(stored.id, read.fingerprint);

@@ -5,12 +5,11 @@ import { repeat, type Service } from '../../base/async/service.js';
 import { waitForAll } from '../../base/async/wait-for-all.js';
 import { messageMemory } from '../../base/bus/message-memory.js';
 import type { Delivery } from '../../base/bus/port.js';
-import { refusedTopology } from '../../base/bus/topology.js';
 import { admit, type Entry, enlist, readEntry, waitlistFor } from '../../core/policies/backlog/waitlist/entry.js';
 import { fromWaitlist, queueOf } from '../../core/policies/backlog/waitlist/message.js';
 import { capOf, classOf } from '../../core/policies/backlog/waitlist/store.js';
 import { copyOf } from '../../core/queue/attempt/left-inboxes.js';
-import { DEFERRED_MS, deadLetter, isWorthRetrying } from '../../core/queue/attempt/store-message.js';
+import { deadLetter, isWorthRetrying } from '../../core/queue/attempt/store-message.js';
 import type { Instance } from '../instance.js';
 
 /** The interval doubles from the first to the second while no task finds room, so a small cap keeps its agents busy. */
@@ -21,9 +20,8 @@ const IDLE_MS = 10_000;
 const MAX_BATCH = 128;
 
 export function waitlistKeeper(instance: Instance): Service {
-  const { ports, config, emitter } = instance;
+  const { ports, emitter } = instance;
   let waitMs = MAX_WAIT_MS;
-  let isTapped = false;
   /** By cap. Its tasks and its runs of one class take turns. */
   const lastServed = new Map<string, string>();
   const wasLast = (list: string): number => Number(lastServed.get(capOf(list)) === list);
@@ -40,10 +38,6 @@ export function waitlistKeeper(instance: Instance): Service {
       taken += drained.taken;
       if (drained.taken > 0) lastServed.set(capOf(list), list);
       if (!drained.isEmpty) reserved.add(capOf(list));
-    }
-    if (caps.length > 0 && !isTapped) {
-      isTapped = true;
-      await ports.bus.declare(refusedTopology(config.MUSTER_PREFIX, DEFERRED_MS));
     }
     waitMs = taken > 0 ? MIN_WAIT_MS : exponentialMs(waitMs, MAX_WAIT_MS, 1);
     return caps.length + lists.length === 0 ? IDLE_MS : waitMs;

@@ -6,6 +6,7 @@ import { type Clock, systemClock } from '../time/clock.js';
 import { isDelayQueue } from './delay-ladder.js';
 import { COPY_HEADER, EXPIRES_HEADER } from './names.js';
 import type { HeaderValue, IncomingMessage, OutgoingMessage } from './port.js';
+import { withRank } from './rank.js';
 
 /** Identifies a returned message that has no id. Consumers never see it. */
 export const RETURN_HEADER = 'x-muster-return';
@@ -150,8 +151,9 @@ function isScalar(value: unknown): value is HeaderValue {
 }
 
 /** Converts a received message, without amqplib's objects. */
-export function fromAmqp(raw: ConsumeMessage | GetMessage, queue: string): IncomingMessage {
+export function fromAmqp(raw: ConsumeMessage | GetMessage, queue: string, brokerVersion = ''): IncomingMessage {
   const { fields, properties } = raw;
+  const headers = withRank(incomingHeaders(properties.headers), properties.priority, brokerVersion);
   const message: Record<string, unknown> = {
     exchange: fields.exchange,
     routingKey: fields.routingKey,
@@ -167,7 +169,7 @@ export function fromAmqp(raw: ConsumeMessage | GetMessage, queue: string): Incom
     contentType: properties.contentType,
     contentEncoding: properties.contentEncoding,
     timestamp: properties.timestamp,
-    headers: withExpiry(incomingHeaders(properties.headers), properties.expiration, systemClock),
+    headers: withExpiry(headers, properties.expiration, systemClock),
   };
   return message as unknown as IncomingMessage;
 }

@@ -96,6 +96,11 @@ export class Connection {
     return this.model === undefined ? 0 : usedChannels(this.model);
   }
 
+  /** Such as '4.3.9'. Undefined without a connection. */
+  get brokerVersion(): string | undefined {
+    return this.model?.connection.serverProperties.version;
+  }
+
   get freeChannels(): number {
     return this.model === undefined ? 0 : channelMax(this.model) - usedChannels(this.model);
   }

@@ -293,7 +293,7 @@ export class Consumer implements Subscription {
       this.#unwanted.getOrInsert(channel, []).push(raw);
       return;
     }
-    const plain = fromAmqp(raw, this.queue);
+    const plain = fromAmqp(raw, this.queue, this.#context.connection.brokerVersion);
     const message = this.#foreign === undefined ? plain : { ...plain, original: originalOf(raw.properties) };
     let delivery: Delivery;
     if (this.#noAck) delivery = new NoAckDelivery(message, channel);

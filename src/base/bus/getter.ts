@@ -80,7 +80,12 @@ export class Getter {
       const delivery =
         raw === false
           ? undefined
-          : new AmqpPulledDelivery(fromAmqp(raw, queue), channel, raw.fields.deliveryTag, raw.fields.messageCount);
+          : new AmqpPulledDelivery(
+              fromAmqp(raw, queue, this.#connection.brokerVersion),
+              channel,
+              raw.fields.deliveryTag,
+              raw.fields.messageCount,
+            );
       if (!isShared) {
         if (this.#readable.size >= MAX_READABLE) this.#readable.clear();
         this.#readable.add(queue);

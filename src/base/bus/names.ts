@@ -36,9 +36,13 @@ export const rescueQueue = (prefix: string): string => `${prefix}.rescue`;
 export const lettersQueue = (prefix: string): string => `${prefix}.letters`;
 /** Receives the events for the event feed. */
 export const feedQueue = (prefix: string): string => `${prefix}.feed`;
-/** Receives a copy of each task that another program publishes. `ttlMs` is part of the name unless it is the default. */
-export const ingestQueue = (prefix: string, ttlMs?: number): string =>
-  `${prefix}.ingest${ttlMs === undefined ? '' : `-${ttlMs}`}`;
+/** Receives a copy of each task that another program publishes. */
+export const ingestQueue = (prefix: string): string => `${prefix}.published`;
+/** The ingest queues of release 0.7 and earlier. They dropped copies, after a time that depended on the retention period. */
+export function oldIngestQueues(prefix: string, retentionMs: number): string[] {
+  const ttlMs = Math.floor(retentionMs / 2);
+  return [`${prefix}.ingest`, ...(ttlMs < 3_600_000 ? [`${prefix}.ingest-${ttlMs}`] : [])];
+}
 /** The exchange that copies the published tasks of one queue to the ingest queue. */
 export const tapName = (prefix: string, capability: string, priority: PriorityClass): string =>
   `${prefix}.ingest.${capability}.p${priority}`;
@@ -156,8 +160,17 @@ export const COPY_HEADER = 'x-muster-copy';
 /** `true` on Muster's own task messages, whose tasks are stored. The broker copies all others to the ingest queue. */
 export const STORED_HEADER = 'x-muster-stored';
 
-/** `true` on a published task that a cap has refused, and that is on no waitlist yet. */
+/** `true` on a published task that an agent defers, if the managers must get another copy of it. */
 export const REFUSED_HEADER = 'x-muster-refused';
+
+/** How often agents have deferred a published task because no manager had stored it. */
+export const DEFERRALS_HEADER = 'x-muster-deferrals';
+
+/**
+ * 'above' or 'below', if RabbitMQ has ranked a message so by its AMQP property `priority`, against those without one.
+ * The bus sets this header on receipt, so that copies of the message keep it.
+ */
+export const RANK_HEADER = 'x-muster-rank';
 
 /** `true` on a published task whose publisher asks for the outcome at `reply_to`. */
 export const REPLY_HEADER = 'x-muster-reply';

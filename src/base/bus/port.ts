@@ -105,7 +105,7 @@ export interface ConsumeOptions {
   readonly prefetch: number;
   /** The broker forgets each message when it sends it; only for transient messages. */
   readonly noAck?: boolean;
-  /** On RabbitMQ, cancelling returns the unsettled deliveries in their order, before another consumer gets a later one. */
+  /** Cancelling returns the unsettled deliveries in their order, before another consumer gets a later one. */
   readonly keepsOrder?: boolean;
   /**
    * For a queue of another application. Implies `keepsOrder`. Messages have `original`. If RabbitMQ ends the consumer,

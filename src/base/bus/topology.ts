@@ -107,9 +107,6 @@ const WAITLIST_TTL_MS = 10 * 60_000;
 export const INGEST_PREFETCH = 256;
 const FEED_MAX_LENGTH = 100_000;
 const FEED_EXPIRES_MS = 24 * 3_600_000;
-const INGEST_TTL_MS = 3_600_000;
-const INGEST_MAX_LENGTH = 100_000;
-const INGEST_MAX_BYTES = 256 * 1024 * 1024;
 
 /** The exchanges and manager queues of every installation. */
 export function baseTopology(prefix: string): Topology {
@@ -131,6 +128,8 @@ export function baseTopology(prefix: string): Topology {
       // Without the alternate exchange, a dead letter that matches no queue would block all others of its source queue.
       { name: exchange('dlx'), type: 'topic', alternate },
       { name: exchange('rescue'), type: 'fanout', alternate },
+      { name: exchange('ingest'), type: 'fanout' },
+      deliver(prefix),
     ],
     queues: [
       { name: unroutedQueue(prefix), kind: 'quorum', arguments: keptQueueArguments() },
@@ -139,6 +138,13 @@ export function baseTopology(prefix: string): Topology {
       { name: lettersQueue(prefix), kind: 'quorum', arguments: keptQueueArguments() },
       { name: submitQueue(prefix), kind: 'quorum', arguments: taskQueueArguments(prefix, malformedKey('submit')) },
       { name: resultQueue(prefix), kind: 'quorum', arguments: taskQueueArguments(prefix, malformedKey('result')) },
+      // It must exist before any task queue, and drop nothing: only its copies show the order of published tasks. A single
+      // active consumer keeps that order.
+      {
+        name: ingestQueue(prefix),
+        kind: 'quorum',
+        arguments: { ...keptQueueArguments(), 'x-single-active-consumer': true },
+      },
     ],
     bindings: [
       { exchange: alternate, queue: unroutedQueue(prefix), routingKey: '' },
@@ -147,10 +153,31 @@ export function baseTopology(prefix: string): Topology {
       { exchange: exchange('dlx'), queue: lettersQueue(prefix), routingKey: '#' },
       { exchange: exchange('submit'), queue: submitQueue(prefix), routingKey: '#' },
       { exchange: exchange('result'), queue: resultQueue(prefix), routingKey: '#' },
+      { exchange: exchange('ingest'), queue: ingestQueue(prefix), routingKey: '' },
     ],
-    // Instances bind to the topic exchange behind the fanout, because a binding to a fanout receives every message
-    // regardless of its key.
-    links: [{ exchange: exchange('broadcast'), to: exchange('request'), routingKey: '' }],
+    links: [
+      // Instances bind to the topic exchange behind the fanout, because a binding to a fanout receives every message
+      // regardless of its key.
+      { exchange: exchange('broadcast'), to: exchange('request'), routingKey: '' },
+      // A team's own binding on the task exchange would keep a task without a queue from the alternate exchange. So each
+      // task also passes an exchange that has only Muster's bindings, and the same alternate exchange.
+      ...CLASSES.map((priority) => ({
+        exchange: exchange('task'),
+        to: deliverExchange(prefix),
+        routingKey: taskKey('*', priority),
+      })),
+    ],
+    // A task without a queue is copied immediately too. Otherwise later tasks would overtake it while it is parked.
+    taps: [
+      {
+        name: `${exchange('ingest')}.unrouted`,
+        exchange: alternate,
+        queue: unroutedQueue(prefix),
+        routingKey: '',
+        unless: STORED_HEADER,
+        to: exchange('ingest'),
+      },
+    ],
   };
 }
 
@@ -180,51 +207,6 @@ export function feedTopology(prefix: string): Topology {
   };
 }
 
-/** How long a copy stays in the ingest queue. It must expire well before the record of its finished task does. */
-export const ingestTtlMs = (retentionMs: number): number => Math.min(INGEST_TTL_MS, Math.floor(retentionMs / 2));
-
-/**
- * The queue from which managers store published tasks. It holds only copies, so it drops the oldest when no manager
- * reads it. A single active consumer keeps their order. Separate from baseTopology(): tasks run without it.
- */
-export function ingestTopology(prefix: string, retentionMs: number): Topology {
-  const exchange = exchangeName(prefix, 'ingest');
-  const ttlMs = ingestTtlMs(retentionMs);
-  // The arguments of a queue cannot change, so each shorter time has its own queue, which is deleted when unused.
-  const isDefault = ttlMs === INGEST_TTL_MS;
-  const queue = ingestQueue(prefix, isDefault ? undefined : ttlMs);
-  return {
-    exchanges: [{ name: exchange, type: 'fanout' }],
-    queues: [
-      {
-        name: queue,
-        kind: 'quorum',
-        arguments: {
-          ...keptQueueArguments(),
-          'x-single-active-consumer': true,
-          'x-message-ttl': ttlMs,
-          'x-max-length': INGEST_MAX_LENGTH,
-          'x-max-length-bytes': INGEST_MAX_BYTES,
-          'x-overflow': 'drop-head',
-          ...(isDefault ? {} : { 'x-expires': FEED_EXPIRES_MS }),
-        },
-      },
-    ],
-    bindings: [{ exchange, queue, routingKey: '' }],
-    // A task without a queue is copied immediately too. Otherwise later tasks would overtake it while it is parked.
-    taps: [
-      {
-        name: `${exchange}.unrouted`,
-        exchange: exchangeName(prefix, 'unrouted'),
-        queue: unroutedQueue(prefix),
-        routingKey: '',
-        unless: STORED_HEADER,
-        to: exchange,
-      },
-    ],
-  };
-}
-
 /**
  * The queue of a cap's waitlist. Only Redis knows which of them exist, so after ten minutes a message moves to the
  * managers, who append it again. It thus survives a loss of Redis, and a rollback to a version without waitlists.
@@ -251,7 +233,7 @@ export function waitlistTopology(prefix: string, queue: string): Topology {
 }
 
 /**
- * An agent defers a refused task that is on no waitlist by `delayMs`, and may publish it nowhere else. This gives the
+ * An agent defers a published task that it cannot store by `delayMs`, and may publish it nowhere else. This gives the
  * managers a copy, in case they never got the first one.
  */
 export function refusedTopology(prefix: string, delayMs: number): Topology {
@@ -304,8 +286,13 @@ export function capabilityTopology(prefix: string, capability: string): Topology
       })),
       ...deadLetters.queues,
     ],
-    // capabilityReturns() adds the bindings for retries.
     bindings: [
+      // By this binding, deferred messages return, and a task avoids the alternate exchange: see baseTopology().
+      ...CLASSES.map((priority) => ({
+        exchange: deliverExchange(prefix),
+        queue: taskQueue(prefix, capability, priority),
+        routingKey: `#.${taskKey(capability, priority)}`,
+      })),
       ...CLASSES.map((priority) => ({
         exchange: exchangeName(prefix, 'task'),
         queue: taskQueue(prefix, capability, priority),
@@ -469,39 +456,23 @@ export const assignedTopology = (prefix: string, instance: string): Topology => 
 export const exchangesOf = (prefix: string): Topology['exchanges'] => [
   ...baseTopology(prefix).exchanges,
   assigned(prefix),
-  ...ladderTopology(prefix).exchanges,
+  ...ladderTopology(prefix).exchanges.filter(({ name }) => name !== deliverExchange(prefix)),
 ];
 
 // Without the alternate exchange, a message to a deleted queue would block all messages behind it.
 const deliver = (prefix: string) =>
   ({ name: deliverExchange(prefix), type: 'topic', alternate: exchangeName(prefix, 'unrouted') }) as const;
 
-/**
- * The bindings by which retries return to the queues of a capability. Separate from capabilityTopology(), so that the
- * start of an agent need not wait for them.
- */
-export function capabilityReturns(prefix: string, capability: string): Topology {
-  return {
-    exchanges: [deliver(prefix)],
-    queues: [],
-    bindings: CLASSES.map((priority) => ({
-      exchange: deliverExchange(prefix),
-      queue: taskQueue(prefix, capability, priority),
-      routingKey: `#.${taskKey(capability, priority)}`,
-    })),
-  };
-}
-
 /** The queue of one priority class of a capability, with its bindings and its tap. */
-export function classTopologies(prefix: string, capability: string, priority: PriorityClass): Topology[] {
+export function classTopology(prefix: string, capability: string, priority: PriorityClass): Topology {
   const queue = taskQueue(prefix, capability, priority);
-  const whole = [capabilityTopology(prefix, capability), capabilityReturns(prefix, capability)];
-  return whole.map(({ exchanges, queues, bindings, taps = [] }) => ({
+  const { exchanges, queues, bindings, taps = [] } = capabilityTopology(prefix, capability);
+  return {
     exchanges,
     queues: queues.filter(({ name }) => name === queue),
     bindings: bindings.filter((binding) => binding.queue === queue),
     taps: taps.filter((tap) => tap.queue === queue),
-  }));
+  };
 }
 
 /** The binding by which retries return to an agent's inbox. */

@@ -1,10 +1,13 @@
-// Tasks that the application has committed to its outbox. Redis does not know their ids until the relay.
+// Tasks that the application has committed to its outbox, or published to RabbitMQ. Redis does not know their ids until a
+// manager stores them.
 //
-// Invariant: an id is reported as unknown only after the outboxes, and then the store, have been searched for it. The
-// relay deletes a row after it has stored the task, so that order cannot miss a task. Stored tasks cost no extra read.
+// Invariant: an id is reported as unknown only after the outboxes have been searched for it, the managers have read what
+// was published, and the store has been searched again. A manager deletes a row or a copy after it has stored the task,
+// so that order cannot miss a task. Stored tasks cost no extra read.
 
 import { exponentialMs } from '../../base/async/backoff.js';
 import { untilAborted } from '../../base/async/on-abort.js';
+import { unlessLate } from '../../base/async/within.js';
 import { StoreUnreachable } from '../../base/errors/errors.js';
 import { defineError } from '../../base/errors/muster-error.js';
 import { propertyOf } from '../../base/errors/record.js';
@@ -17,6 +20,7 @@ import { TaskNotFound } from '../queue/task/errors.js';
 import type { TaskLookup } from '../queue/task/lookup.js';
 import type { TaskListing } from './queries/store.js';
 import { covers, isInScope } from './scope.js';
+import { notIngested } from './unstored.js';
 
 type Tasks = TaskListing & TaskLookup;
 
@@ -39,14 +43,19 @@ const TaskNotCommitted = defineError(
 export const RELAY_ADVICE =
   "check that a manager runs with MUSTER_OUTBOX_URL; 'muster status' shows its lag, and any cap that is reached";
 
-/** undecided: the task is not stored, and an outbox cannot be read because its relay is down. */
-export type Whereabouts = 'stored' | 'outbox' | 'undecided' | 'nowhere';
+/**
+ * undecided: the task is not stored, and an outbox cannot be read because its relay is down. unread: it is not stored, and
+ * may be among the published tasks that no manager has read.
+ */
+export type Whereabouts = 'stored' | 'outbox' | 'undecided' | 'unread' | 'nowhere';
 
 export const isNotFound = (error: unknown): boolean =>
   ['TASK_NOT_FOUND', 'WORKFLOW_NOT_FOUND'].includes(propertyOf(error, 'code') as string);
 
 export interface PendingDeps extends SearchDeps {
   readonly tasks: Tasks;
+  /** Resolves to whether the managers have read all that was published before the call. */
+  readonly awaitIngest: () => Promise<boolean>;
   /** Aborts when the process closes. */
   readonly ending?: AbortSignal;
 }
@@ -56,6 +65,7 @@ export class PendingTasks {
   readonly #clock: Clock;
   readonly #ending: AbortSignal | undefined;
   readonly #search: OutboxSearch;
+  readonly #awaitIngest: () => Promise<boolean>;
   /** The ids of the rows that this process has written, oldest first. */
   readonly #written = new Set<string>();
 
@@ -63,6 +73,7 @@ export class PendingTasks {
     this.#tasks = deps.tasks;
     this.#clock = deps.clock;
     this.#ending = deps.ending;
+    this.#awaitIngest = deps.awaitIngest;
     this.#search = new OutboxSearch(deps);
   }
 
@@ -74,19 +85,28 @@ export class PendingTasks {
   /** For an id that the store did not have. A task outside `scope` counts as missing. */
   async locate(id: string, scope?: Scope): Promise<Whereabouts> {
     const found = RUN_PATTERN.test(id) ? await this.#search.find(id) : undefined;
-    // A row of this process may have been stored by a relay that is no longer listed.
-    if (found === undefined && !this.#written.has(id)) return 'nowhere';
     if ((await this.#inStore(id, scope)) === 'stored') return 'stored';
     if (found?.waiting.some((row) => row.id === id && covers(scope ?? {}, row.tenant, row.capability))) return 'outbox';
-    return found?.isComplete === false ? 'undecided' : 'nowhere';
+    return found?.isComplete === false ? 'undecided' : this.#amongPublished(id, scope);
   }
 
-  /** Like locate(), but briefly waits for the relay. Rejects with STORE_UNAVAILABLE if the task may be in an outbox. */
+  /** Returns as soon as the task is stored, because the managers may have many later ones to read. */
+  async #amongPublished(id: string, scope: Scope | undefined): Promise<Whereabouts> {
+    const reading = this.#awaitIngest();
+    for (;;) {
+      const isRead = await unlessLate(this.#clock, MAX_POLL_MS, reading, () => undefined);
+      if ((await this.#inStore(id, scope)) === 'stored') return 'stored';
+      if (isRead !== undefined) return isRead ? 'nowhere' : 'unread';
+    }
+  }
+
+  /** Like locate(), but briefly waits for the relay. Rejects with STORE_UNAVAILABLE if the task may yet arrive. */
   async hasArrived(id: string, scope?: Scope): Promise<boolean> {
     const until = this.#clock.monotonic() + RELAY_WAIT_MS;
     for (let polls = 0; ; polls++) {
       const where = await this.locate(id, scope);
       if (where === 'stored' || where === 'nowhere') return where === 'stored';
+      if (where === 'unread') throw notIngested(`'${id}' may be among them, and the call had no effect`);
       if (this.#clock.monotonic() >= until) {
         const state = where === 'outbox' ? 'has not left the outbox yet' : 'may be in an outbox whose relay is down';
         throw StoreUnreachable(`Task '${id}' ${state}, so the call had no effect`, RELAY_ADVICE);
@@ -107,14 +127,14 @@ export class PendingTasks {
     return result === undefined && (await this.hasArrived(id)) ? act() : result;
   }
 
-  /** Waits until these tasks have left the outbox. Rejects like hasArrived(). */
+  /** Waits until these tasks are stored, unless they are unknown. Rejects like hasArrived(). */
   async awaitAll(ids: readonly string[]): Promise<void> {
     const standalone = ids.filter((id) => RUN_PATTERN.test(id));
     const missing = standalone.length === 0 ? [] : await this.#tasks.missing(standalone);
     await Promise.all(missing.map((id) => this.hasArrived(id)));
   }
 
-  /** Like orRelayed(), for a call that waits for the task anyway. It outlasts a stopped relay. */
+  /** Like orRelayed(), for a call that waits for the task anyway. It outlasts a stopped manager. */
   onceRelayed<T>(id: string, wait: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
     return wait().catch(async (error) => {
       if (isNotFound(error) && (await this.untilRelayed(id, signal))) return wait();
@@ -122,7 +142,7 @@ export class PendingTasks {
     });
   }
 
-  /** Resolves to whether the task is stored, once it can no longer be in an outbox. Rejects with the signal's reason. */
+  /** Resolves to whether the task is stored, once it can no longer arrive. Rejects with the signal's reason. */
   async untilRelayed(id: string, signal: AbortSignal | undefined, scope?: Scope): Promise<boolean> {
     const commitBy = this.#clock.monotonic() + COMMIT_WAIT_MS;
     for (let polls = 0; ; polls++) {

@@ -34,6 +34,7 @@ const MAX_SHOWN = 3;
 const MARKS: Readonly<Record<NeedKind, MarkKind>> = {
   server_away: 'alert',
   no_manager: 'alert',
+  manager_late: 'alert',
   failures: 'dead',
   workflow_mismatch: 'alert',
   workflow_held: 'hold',

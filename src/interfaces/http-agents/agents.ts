@@ -134,7 +134,7 @@ export class HttpAgents {
     };
     const agent = await whileJoining(ports, id, capabilities, join);
     if (isReplica(agent)) await declareAgentQueues(this.#instance, agent.agent_id, [], 'once');
-    bindReturns(this.#instance, agent.agent_id, capabilities, 'once');
+    bindReturns(this.#instance, agent.agent_id, 'once');
     if (agent.instance !== instance)
       emitter.emit('agent.joined', { agent: agent.agent_id, instance: agent.instance, capabilities });
     return agent;

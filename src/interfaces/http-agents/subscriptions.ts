@@ -107,7 +107,7 @@ export class HttpSubscriptions {
     const subscription = this.#recordClaim(ref);
     const interest = ref.patterns && { patterns: ref.patterns, isExact: !ref.shared };
     const takers = await Promise.all(
-      batch.deliveries.map(({ message }) => this.#screen.takerOf(subscription, interest, message)),
+      batch.deliveries.map(({ message }) => this.#screen.takerOf(subscription, interest, message, onEnd !== undefined)),
     );
     const claimed: ClaimedEvents = { events: [], deliveries: {} };
     let unsettled = 0;

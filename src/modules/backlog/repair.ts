@@ -16,10 +16,10 @@ import type { Task, TaskState } from '../../core/tasks/contract.js';
 import { isWantedTask } from '../../core/tasks/queries/records.js';
 import { PAGE_BYTES, type PagedTask, type PageFilter } from '../../core/tasks/queries/store.js';
 import { stateName } from '../../core/tasks/rules/state-names.js';
+import { waitForIngest } from '../../core/tasks/unstored.js';
 import { eachTask } from '../../core/tasks/views/list.js';
 import type { RepairReport } from './contract.js';
 import { Tally, type TallyOptions, type Verdict } from './tally.js';
-import { countOverflow, waitForIngest } from './unstored.js';
 
 export type RepairFilter = Omit<PageFilter, 'limit'>;
 
@@ -98,6 +98,12 @@ export async function repair(
   } finally {
     waitlists.close();
   }
+}
+
+/** The published tasks that a cap has refused, and that could not be waitlisted. */
+async function countOverflow({ ports }: CoreInstance, capability: string | undefined): Promise<number> {
+  const overflows = [...(await ports.tasks.overflows())];
+  return overflows.reduce((sum, [name, tasks]) => sum + ((capability ?? name) === name ? tasks : 0), 0);
 }
 
 /** Ends a batch of large tasks early, since their bodies are in memory together. */

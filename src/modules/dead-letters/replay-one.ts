@@ -303,6 +303,9 @@ async function storePublished(
     { id, task, stated: task, kind: 'replayed', reply: reply && JSON.stringify(reply) },
     { ...origin, isAccepted: true },
   );
+  // Only a task that is stored from a queued message gets these answers.
+  if (adopted.outcome === 'ended' || adopted.outcome === 'early')
+    throw new Error(`The replay of '${id}' was ${adopted.outcome}`);
   if (adopted.outcome === 'stored' && adopted.ready !== undefined) taskCommands.release([adopted.ready]);
   return adopted.outcome;
 }

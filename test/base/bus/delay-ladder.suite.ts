@@ -4,7 +4,6 @@
 import type { Bus } from '../../../src/base/bus/port.js';
 import {
   baseTopology,
-  capabilityReturns,
   capabilityTopology,
   deadLetterQueue,
   delayQueues,
@@ -30,7 +29,6 @@ export function testLadder(
       await bus.declare(baseTopology(prefix));
       await bus.declare(capabilityTopology(prefix, 'work'));
       await bus.declare(ladderTopology(prefix));
-      await bus.declare(capabilityReturns(prefix, 'work'));
     });
     afterAll(() => close());
 

@@ -7,12 +7,11 @@ import { startManager } from '../../../src/app/manager/manager.js';
 import { MemoryWorld, portsOf } from '../../../src/app/memory-stores.js';
 import { ingestQueue } from '../../../src/base/bus/names.js';
 import type { OutgoingMessage } from '../../../src/base/bus/port.js';
-import { capabilityTopology, INGEST_PREFETCH, ingestTopology, malformedQueue } from '../../../src/base/bus/topology.js';
+import { capabilityTopology, INGEST_PREFETCH, malformedQueue } from '../../../src/base/bus/topology.js';
 import { StoreUnavailable } from '../../../src/base/errors/errors.js';
 import { loadConfig } from '../../../src/base/process/config.js';
 import { sleep } from '../../../src/base/time/clock.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
-import { HEAD_START_MS } from '../../../src/core/queue/deliver/arrival-order.js';
 import { capability } from '../../../src/core/worker/capability.js';
 import { Fleet, KINDS } from '../../support/three-agents.js';
 
@@ -79,7 +78,7 @@ async function open(retentionMs = 86_400_000) {
     );
   const publish = (message: Partial<OutgoingMessage>) =>
     until(bus.publish({ exchange: 'muster.task', routingKey: 'task.work.p2', body: work(), ...message }));
-  const copies = (): number => world.broker.messagesIn(ingestTopology('muster', retentionMs).queues[0]!.name).length;
+  const copies = (): number => world.broker.messagesIn(ingestQueue('muster')).length;
   return { clock, world, client, bus, ran, advance, until, manager, join, publish, copies };
 }
 
@@ -105,8 +104,8 @@ it('agents run published tasks while no manager runs, and a later manager stores
   const { client, ran, advance, until, manager, join, publish, copies } = await open();
   await until((await manager()).stop());
   const worker = await join();
-  await publish({ messageId: 'early', body: work({ parameters: 1, route: 'least-connections', order_key: 'k' }) });
-  await advance(HEAD_START_MS + 3000);
+  await publish({ messageId: 'early', body: work({ parameters: 1, route: 'least-connections' }) });
+  await advance(3000);
   await until(worker.stop());
   await publish({ messageId: 'late' });
   expect([ran, copies()]).toEqual([[1], 2]);
@@ -127,15 +126,34 @@ it("Muster's own messages are not copied", async () => {
   expect([(await bus.inspect('muster.task.work.p2'))?.messages, copies()]).toEqual([1, 0]);
 });
 
-it('a copy expires before the record of its finished task', async () => {
-  const { ran, advance, until, manager, join, publish, copies } = await open(4000);
-  await until((await manager()).stop());
+it('a copy that outlasts the record of its task does not store it again', async () => {
+  const { client, ran, advance, manager, join, publish, copies } = await open(4000);
   await join();
   await publish({ messageId: 'a' });
-  await advance(500);
+  await advance(5000);
+  await client.instance.ports.tasks.expire(10);
   expect([ran.length, copies()]).toEqual([1, 1]);
-  await advance(3500);
-  expect(copies()).toBe(0);
+  await manager();
+  await advance(1000);
+  expect([ran.length, copies(), await client.task('a')]).toEqual([1, 0, undefined]);
+});
+
+it('a manager stores the copies in the queue of release 0.7 first, and deletes that queue', async () => {
+  const { bus, ran, advance, until, manager, join, publish } = await open();
+  const ordered = (n: number) => ({ messageId: `t${n}`, body: work({ parameters: n, order_key: 'k' }) });
+  const queue = 'muster.ingest';
+  await bus.declare(capabilityTopology('muster', 'work'));
+  const bindings = [{ exchange: 'muster.ingest', queue, routingKey: '' }];
+  await bus.declare({ exchanges: [], queues: [{ name: queue, kind: 'quorum' }], bindings }, 'once');
+  await publish(ordered(1));
+  // The new queue did not exist yet.
+  (await until(bus.get(ingestQueue('muster'))))!.ack();
+  await publish(ordered(2));
+  await manager();
+  await publish(ordered(3));
+  await join();
+  await advance(5000);
+  expect([ran, await bus.inspect(queue)]).toEqual([[1, 2, 3], undefined]);
 });
 
 it('a manager that could not reach the store does not revive a task that has expired since', async () => {
@@ -148,7 +166,7 @@ it('a manager that could not reach the store does not revive a task that has exp
   await publish({ messageId: 'a' });
   await advance(2500);
   await client.instance.ports.tasks.expire(10);
-  expect([ran.length, await client.task('a')]).toEqual([1, undefined]);
+  expect([ran.length, await client.instance.ports.tasks.find('a')]).toEqual([1, undefined]);
   isDown = false;
   await advance(3000);
   expect(await client.task('a')).toBeUndefined();

@@ -140,6 +140,7 @@ export class MemoryBus implements Bus {
       },
       queue: undefined,
       isCancelled: false,
+      hasReturned: false,
       unsettled: 0,
       hasCapacity: () => options.noAck === true || consumption.unsettled < prefetch,
       take: (stored) => {
@@ -159,6 +160,7 @@ export class MemoryBus implements Bus {
         consumption.isCancelled = true;
         this.#consumptions.delete(consumption);
         this.#detach(consumption);
+        if (options.keepsOrder === true) this.#returnAll(consumption, grant);
       },
       setPrefetch: async (count) => {
         // As on RabbitMQ, a lower prefetch starts a new consumer. The old one remains until its messages are settled.
@@ -282,7 +284,17 @@ export class MemoryBus implements Bus {
     const at = takers?.indexOf(consumption) ?? -1;
     if (at >= 0) takers!.splice(at, 1);
     consumption.queue?.used();
+    // A standby may now be the single active consumer.
+    if (takers?.length) this.#broker.serveSoon();
     consumption.queue = undefined;
+  }
+
+  #returnAll(consumption: Consumption, grant: object): void {
+    consumption.hasReturned = true;
+    const { unsettled } = this.#connection;
+    for (const held of unsettled)
+      if (held.grant === grant && unsettled.delete(held)) held.queue.requeue(held.stored, 'failed');
+    this.#broker.serveSoon();
   }
 
   #deliver(queue: MemoryQueue, stored: Stored, how?: { by: Consumption; noAck: boolean }): Delivery {

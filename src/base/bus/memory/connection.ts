@@ -6,6 +6,8 @@ export interface Consumption extends QueueConsumer {
   readonly queueName: string;
   queue: MemoryQueue | undefined;
   isCancelled: boolean;
+  /** Its unsettled deliveries have returned to the queue. */
+  hasReturned: boolean;
   unsettled: number;
 }
 
@@ -32,8 +34,9 @@ export function deliver(
   if (!noAck) connection.unsettled.add(held);
   if (!noAck && by !== undefined) by.unsettled += 1;
   let isSettled = false;
+  const isLost = (): boolean => !connection.isOpen || by?.hasReturned === true;
   const settle = (how: 'ack' | 'requeue' | 'reject', why?: 'failed'): 'sent' | 'stale' => {
-    if (isSettled || !connection.isOpen || (noAck && how !== 'ack')) return 'stale';
+    if (isSettled || isLost() || (noAck && how !== 'ack')) return 'stale';
     isSettled = true;
     if (noAck) return 'sent';
     if (by !== undefined) by.unsettled -= 1;
@@ -51,7 +54,7 @@ export function deliver(
     reject: () => settle('reject'),
     lighten: () => undefined,
     get lost() {
-      return !connection.isOpen;
+      return isLost();
     },
   };
 }

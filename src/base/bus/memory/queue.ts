@@ -146,6 +146,8 @@ export class MemoryQueue {
   }
 
   #freeConsumer(): QueueConsumer | undefined {
+    if (this.spec.arguments?.['x-single-active-consumer'] === true)
+      return this.consumers[0]?.hasCapacity() ? this.consumers[0] : undefined;
     for (let i = 0; i < this.consumers.length; i++) {
       const at = (this.#nextConsumer + i) % this.consumers.length;
       const consumer = this.consumers[at]!;

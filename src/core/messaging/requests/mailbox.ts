@@ -65,10 +65,17 @@ export type ControlCommand =
   | FlushCommand
   | AckCommand;
 
-/** A repair or an agent sends 'flush' to a manager, which responds once it has handled the published messages it holds. */
-type FlushCommand =
-  | { readonly type: 'control'; readonly command: 'flush'; readonly id: string; readonly from: string }
-  | { readonly type: 'control'; readonly command: 'flushed'; readonly id: string };
+/** Makes a manager end its head start, and respond once it has handled the published messages that it holds. */
+export interface FlushRequest {
+  readonly type: 'control';
+  readonly command: 'flush';
+  readonly id: string;
+  readonly from: string;
+  /** held: the head start continues. queues: the response also covers the queued messages, and those of other managers. */
+  readonly reach?: 'held' | 'queues' | undefined;
+}
+
+type FlushCommand = FlushRequest | { readonly type: 'control'; readonly command: 'flushed'; readonly id: string };
 
 export const ACK_OUTCOMES = ['done', 'failed', 'released', 'working'] as const;
 

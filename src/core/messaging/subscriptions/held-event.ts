@@ -7,6 +7,7 @@ import { reportFailure } from '../../../base/async/service.js';
 import { ladderAtLeastMs } from '../../../base/bus/delay-ladder.js';
 import { COPY_HEADER } from '../../../base/bus/names.js';
 import type { Delivery, HeaderValue } from '../../../base/bus/port.js';
+import { rankRefusal, withoutRank } from '../../../base/bus/rank.js';
 import { returnsOf } from '../../../base/bus/returns.js';
 import { ladderEntrance, subscriptionKey } from '../../../base/bus/topology.js';
 import { type ErrorRecord, errorRecord } from '../../../base/errors/record.js';
@@ -99,8 +100,9 @@ export class HeldEvent {
       this.delivery.ack();
       return undefined;
     }
-    if (taker === 'nobody' || this.#passes >= MAX_PASSES) {
-      await this.fail({ do: 'die', reason: 'invalid_input', error: errorRecord(unhandledEvent()) }, keeps);
+    if (taker !== 'other' || this.#passes >= MAX_PASSES) {
+      const error = taker === 'ranked' ? rankRefusal('The event', 'this subscription') : unhandledEvent();
+      await this.fail({ do: 'die', reason: 'invalid_input', error: errorRecord(error) }, keeps);
       return undefined;
     }
     const afterMs = ladderAtLeastMs(exponentialMs(FIRST_PASS_MS, MAX_PASS_MS, this.#passes));
@@ -151,7 +153,7 @@ export class HeldEvent {
     const about = { subscription, reason: verdict.reason, error: verdict.error, attempts: this.attempt, history };
     try {
       const { message } = this.delivery;
-      await ports.bus.publish(deadEventMessage(deps, message, about));
+      await ports.bus.publish(deadEventMessage(deps, withoutRank(message), about));
       this.delivery.ack();
       const event = { subscription, topic: message.type, id: message.messageId };
       emitter.emit('subscription.gave_up', { ...event, attempts: this.attempt, error: verdict.error.message });

@@ -1,10 +1,11 @@
 // Decides whether a subscriber's handler gets an event of its durable subscription. The SDK and the API share it.
 //
 // Invariant: a handler gets no event that is meant for another release, and no event of an erased tenant. Only the latter
-// is acknowledged without a handler.
+// is acknowledged without a handler. An ordered handler gets no event that RabbitMQ has sorted by its priority.
 import { reportFailure } from '../../../base/async/service.js';
 import { within } from '../../../base/async/within.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
+import { isRanked } from '../../../base/bus/rank.js';
 import { decompressed, fieldsOfBody } from '../../../base/json/body.js';
 import type { CoreInstance } from '../../instance.js';
 import { tenantPassedOn } from '../events/topics.js';
@@ -15,7 +16,7 @@ import type { SubscriptionQueue } from './subscription-queue.js';
 const STORE_WAIT_MS = 2000;
 const SKIP_MS = 10_000;
 
-export type Taker = ReturnType<typeof takerOf> | 'erased';
+export type Taker = ReturnType<typeof takerOf> | 'erased' | 'ranked';
 
 export class EventScreen {
   readonly #instance: CoreInstance;
@@ -32,8 +33,15 @@ export class EventScreen {
    * `interest`: undefined if the subscriber has not stated its patterns. Calls resolve in their order, so that handlers
    * start in the order of their events. Never rejects.
    */
-  takerOf(queue: SubscriptionQueue, interest: Interest | undefined, message: IncomingMessage): Promise<Taker> {
-    const taker = this.#decide(queue, interest, decompressed(message, this.#maxBytes));
+  takerOf(
+    queue: SubscriptionQueue,
+    interest: Interest | undefined,
+    message: IncomingMessage,
+    isOrdered = interest?.isOrdered,
+  ): Promise<Taker> {
+    const taker = this.#decide(queue, interest, decompressed(message, this.#maxBytes)).then((decided) =>
+      decided === 'self' && isOrdered === true && isRanked(message) ? 'ranked' : decided,
+    );
     this.#last = this.#last.then(() => taker);
     return this.#last;
   }

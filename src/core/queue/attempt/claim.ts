@@ -83,7 +83,7 @@ export async function readTask(
   }
   while (!delivery.lost) {
     try {
-      return (await deps.arrivalOrder.inOrder(task.id, task.message, () => storeDelivery(deps, task, delivery)))?.task;
+      return (await storeDelivery(deps, task, delivery))?.task;
     } catch (error) {
       if (!(await waitToRetry(deps, error, delivery, claimer))) break;
     }
@@ -185,7 +185,7 @@ export async function claimTask(
             await leaveToOthers(deps, id, delivery);
             return undefined;
           }
-          // No manager has stored this published message, or Redis has lost the task or deleted it after its retention.
+          // No manager has stored this published message, or Redis has lost or deleted the task. Storing it tells which.
           storesFirst = true;
         }
       }

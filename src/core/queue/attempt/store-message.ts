@@ -1,11 +1,13 @@
 // A message can describe a task that Redis does not know: another program has published it, or its record is gone. Only
-// a stored task can be claimed, so the reader of the message stores it. If there is no room, the message waits in
-// RabbitMQ. If the task is invalid, the message becomes a dead letter.
+// a stored task can be claimed, so the reader of the message stores it. If there is no room, or a manager must
+// store the task (deliver/arrival-order.ts), the message waits in RabbitMQ. If the task has ended, the message is dropped
+// (timers/tombstones.lua). If the task is invalid, the message becomes a dead letter.
 
 import { reportAndWait } from '../../../base/async/retry-call.js';
 import {
   addressOf,
   agentKey,
+  DEFERRALS_HEADER,
   inboxQueue,
   ladderEntrance,
   plainKey,
@@ -21,18 +23,32 @@ import { validate } from '../../../base/validation/validate.js';
 import { publishedTaskSpan } from '../../spans.js';
 import { type PublishedTask, publishedTask, type TaskMessage } from '../../tasks/contract.js';
 import { deadLetterMalformed } from '../dead-letters/message.js';
-import { orderedBy } from '../deliver/arrival-order.js';
+import { NEVER, OutOfTurn, orderedBy } from '../deliver/arrival-order.js';
 import { parseBody, publishedAs } from '../deliver/read-message.js';
 import { oweOutcome } from '../replies/owe.js';
 import { asksForReply } from '../replies/request.js';
+import type { Published } from '../submit/published.js';
+import type { Turn } from '../submit/store.js';
 import { IdempotencyConflict } from '../task/errors.js';
 import type { ReadyTask } from '../task/store-types.js';
 import type { ClaimDeps } from './claim-deps.js';
 import type { TaskToClaim } from './claimed.js';
 import { copyOf } from './left-inboxes.js';
 
-/** How long a refused task waits for a full Redis, or for a manager to waitlist it: one level of the delay ladder. */
+/** How long a published task waits for a full Redis, or for a manager: one level of the delay ladder. */
 export const DEFERRED_MS = 3200;
+/** A task that is still not stored may have no copy. The managers get one at this deferral, and at each doubling. */
+const FIRST_COPY_AT = 4;
+
+export interface StoreOptions {
+  /** The message is still queued, and the task can start from it. */
+  readonly hasMessage?: boolean;
+  /** See SubmitContext. */
+  readonly claimer?: string | undefined;
+  /** The message is the managers' copy of a publication, and not of an earlier message. */
+  readonly isPublication?: boolean;
+  readonly turn?: Turn | undefined;
+}
 
 export interface StoredTask {
   readonly task: TaskToClaim;
@@ -43,16 +59,15 @@ export interface StoredTask {
 }
 
 /**
- * Stores a task that may not be in Redis: another program published it, or its record was lost or deleted. Resolves to
- * the task as it is stored, or to undefined if another task holds its unique key. Rejects with IDEMPOTENCY_CONFLICT if
- * another task has its id. `hasMessage`: the message is still queued, and the task can start from it. `claimer`: see
- * SubmitContext.
+ * Stores a task that may not be in Redis: another program published it, or its record was lost. Resolves to the task as
+ * it is stored, or to undefined if another task holds its unique key, or if it has ended and was deleted. Rejects with
+ * IDEMPOTENCY_CONFLICT if another task has its id, and with OutOfTurn.
  */
 export async function storeTask(
   { ports, taskCommands }: ClaimDeps,
   task: TaskToClaim,
   message: IncomingMessage,
-  { hasMessage = false, claimer }: { readonly hasMessage?: boolean; readonly claimer?: string | undefined } = {},
+  { hasMessage = false, claimer, isPublication = false, turn }: StoreOptions = {},
 ): Promise<StoredTask | undefined> {
   const { otherId, stated, hops, fingerprint, expiresAt, waitlisted } = task;
   const { capability, priority } = task.message;
@@ -66,12 +81,32 @@ export async function storeTask(
   const publishedIn = ofKey === undefined ? undefined : toClass(ofKey);
   const expiresInMs = expiresAt === undefined ? undefined : expiresAt - ports.clock.now();
   const reply = task.reply && JSON.stringify(task.reply);
+  const source = { name: task.attempt === 1 && task.deaths > 0 ? `1 ${task.deaths}` : String(task.attempt), turn };
   for (const id of otherId === undefined ? [task.id] : [task.id, otherId]) {
     const root = id === task.id ? task.root : id;
-    const adopted = await taskCommands.submissions.adopt(
-      { id, task: valid, stated, kind, hasMessage, publishedIn, fingerprint, reply, waitlisted, expiresInMs, claimer },
-      { traceparent, root, hops, isAccepted: isOwn },
-    );
+    const origin = { traceparent, root, hops, isAccepted: isOwn };
+    const published: Published = {
+      id,
+      task: valid,
+      stated,
+      kind,
+      hasMessage,
+      publishedIn,
+      fingerprint,
+      reply,
+      waitlisted,
+      expiresInMs,
+      claimer,
+      source,
+    };
+    let adopted = await taskCommands.submissions.adopt(published, origin);
+    // The id is used again. Agents may have dropped the original, so the task needs a message of Muster.
+    if (adopted.outcome === 'ended' && isPublication) {
+      const again = { hasMessage: false, publishedIn: undefined, source: { ...source, isNewCopy: true as const } };
+      adopted = await taskCommands.submissions.adopt({ ...published, ...again }, origin);
+    }
+    if (adopted.outcome === 'ended') return undefined;
+    if (adopted.outcome === 'early') throw new OutOfTurn();
     if (adopted.outcome === 'conflict') continue;
     if (task.reply !== undefined) {
       // A repeated message may belong to another trace than its task.
@@ -108,7 +143,10 @@ export async function storeDelivery(
   claimer?: string,
 ): Promise<StoredTask | undefined> {
   try {
-    const stored = await storeTask(deps, task, delivery.message, { claimer });
+    const isOrdered = task.fingerprint !== undefined && orderedBy(task.message).length > 0;
+    const stored = await (isOrdered
+      ? deps.arrivalOrder.awaitManager(() => storeTask(deps, task, delivery.message, { turn: NEVER }))
+      : storeTask(deps, task, delivery.message, { claimer }));
     if (stored?.ready?.assigned !== undefined) return stored;
     if (stored !== undefined) {
       const needsNewMessage = await isReplaced(deps, task.message, delivery.message);
@@ -118,8 +156,8 @@ export async function storeDelivery(
     }
     delivery.ack();
   } catch (error) {
-    // A deferred task would lose its position, so one whose position matters is held and retried instead.
-    const mayDefer = hasNoRoom(error) && orderedBy(task.message).length === 0;
+    // A restored task would lose its position if it were deferred, so one whose position matters is held instead.
+    const mayDefer = error instanceof OutOfTurn || (hasNoRoom(error) && orderedBy(task.message).length === 0);
     if (mayDefer) await defer(deps, task, delivery, error);
     else if (isWorthRetrying(error)) throw error;
     else await deadLetter(deps, delivery, error);
@@ -127,17 +165,27 @@ export async function storeDelivery(
   return undefined;
 }
 
-/** Lets a published task wait in RabbitMQ until there is room. Held here, it would block the accepted tasks behind it. */
-async function defer(deps: ClaimDeps, task: TaskToClaim, delivery: Delivery, refusal: unknown): Promise<void> {
-  const isCapped = !isStoreFull(refusal);
-  const kept = isCapped
+/** Lets a published task wait in RabbitMQ until it can be stored. Held here, it would block the tasks behind it. */
+async function defer(deps: ClaimDeps, task: TaskToClaim, delivery: Delivery, cause: unknown): Promise<void> {
+  const mayBeWaitlisted = !isStoreFull(cause);
+  const kept = mayBeWaitlisted
     ? await Promise.all(deps.policies.map((policy) => policy.keepsRefused?.(deps.ports, task)))
     : [];
-  if (!kept.includes(true)) await delay(deps, delivery, isCapped);
+  if (kept.includes(true)) return void delivery.ack();
+  if (cause instanceof OutOfTurn) {
+    const deferrals = (Number(delivery.message.headers[DEFERRALS_HEADER]) || 0) + 1;
+    const needsCopy = deferrals >= FIRST_COPY_AT && Number.isInteger(Math.log2(deferrals));
+    await deps.ports.tasks.addOutOfTurn(task.id);
+    await delay(deps, delivery, { [DEFERRALS_HEADER]: deferrals, [REFUSED_HEADER]: needsCopy });
+  } else await delay(deps, delivery, { [REFUSED_HEADER]: mayBeWaitlisted });
   delivery.ack();
 }
 
-async function delay({ config, ports, dispatcher }: ClaimDeps, delivery: Delivery, isCapped: boolean): Promise<void> {
+async function delay(
+  { config, ports, dispatcher }: ClaimDeps,
+  delivery: Delivery,
+  headers: IncomingMessage['headers'],
+): Promise<void> {
   const { MUSTER_PREFIX: prefix } = config;
   const { queue, routingKey } = delivery.message;
   const inboxes = inboxQueue(prefix, '');
@@ -146,7 +194,7 @@ async function delay({ config, ports, dispatcher }: ClaimDeps, delivery: Deliver
   const later = ladderEntrance(prefix, DEFERRED_MS, key);
   await dispatcher.openLadder();
   const copy = copyOf(delivery, later.exchange, later.routingKey);
-  await ports.bus.publish({ ...copy, headers: { ...copy.headers, [REFUSED_HEADER]: isCapped } });
+  await ports.bus.publish({ ...copy, headers: { ...copy.headers, ...headers } });
 }
 
 async function announceDropped({ ports, emitter }: ClaimDeps, id: string): Promise<void> {

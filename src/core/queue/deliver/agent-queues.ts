@@ -7,7 +7,6 @@ import type { Bus, Topology } from '../../../base/bus/port.js';
 import {
   addressTopology,
   agentAddress,
-  capabilityReturns,
   capabilityTaps,
   capabilityTopology,
   deadLetterTopology,
@@ -44,7 +43,7 @@ export const agentOfInbox = (name: string): string | undefined => /^inbox:(.*)$/
 export function topologiesOf(prefix: string, name: string): Topology[] {
   const agentId = agentOfInbox(name);
   return agentId === undefined
-    ? [capabilityTopology(prefix, name), capabilityReturns(prefix, name)]
+    ? [capabilityTopology(prefix, name)]
     : [inboxTopology(prefix, agentId), inboxReturns(prefix, agentId)];
 }
 
@@ -131,16 +130,13 @@ export async function declareQueues(
   await bus.declare(inboxTopology(prefix, agentId), how);
 }
 
-/** Declares the bindings that return retry messages to these queues after their delay. */
+/** Declares the binding that returns deferred messages to an agent's inbox. */
 export async function declareReturns(
-  { bus, prefix, onDemand }: Pick<QueuePorts, 'bus' | 'prefix' | 'onDemand'>,
+  { bus, prefix }: Pick<QueuePorts, 'bus' | 'prefix'>,
   agentId: string,
-  names: readonly string[],
   how?: 'once',
 ): Promise<void> {
-  const shared = onDemand === true ? [] : names.map((name) => capabilityReturns(prefix, name));
-  const returns = [inboxReturns(prefix, agentId), ...shared];
-  await Promise.all(returns.map((topology) => bus.declare(topology, how)));
+  await bus.declare(inboxReturns(prefix, agentId), how);
 }
 
 /** Declares all queues and bindings for an agent in another process. */
@@ -150,7 +146,7 @@ export async function openAgentQueues(
   capabilities: readonly string[],
 ): Promise<void> {
   await declareQueues(where, agentId, capabilities, 'once');
-  await declareReturns(where, agentId, capabilities, 'once');
+  await declareReturns(where, agentId, 'once');
 }
 
 /** Adds taps to the queues of a capability, or to `only` these. Queues of formats 1 and 2 lack them. */

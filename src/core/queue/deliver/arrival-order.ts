@@ -1,27 +1,25 @@
-// Keeps published tasks in the order of their arrival where that order matters. Only the manager that reads the ingest
-// queue sees them all in order, so an agent briefly waits for it before storing such a task itself.
+// Keeps published tasks in the order of their arrival where that order matters.
+//
+// Invariant: only the manager that reads the ingest queue stores such a task, because only it sees them all in order.
+// It submits many at a time, each with a Turn, and Redis refuses one whose predecessor has not passed. An agent that
+// takes the original submits it with a turn that never comes, and so only learns whether the task is known.
 
-import { Turns } from '../../../base/async/turns.js';
 import { type Clock, sleep } from '../../../base/time/clock.js';
-import type { AgentStore } from '../../registry/store.js';
 import type { TaskMessage } from '../../tasks/contract.js';
-import { findOrSurvivor } from '../task/merged.js';
-import type { QueueStore } from '../task/store.js';
+import type { Turn } from '../submit/store.js';
 
-const POLL_MS = 20;
-/** While it waits, an agent asks the managers this often to end their head start. One of them may be new. */
-const HURRY_MS = 100;
 /** The maximum time for which a manager leaves a burst of published tasks to the agents (app/manager/head-start.ts). */
 export const HEAD_START_MS = 5000;
-const MAX_WAIT_MS = HEAD_START_MS + 2000;
-/** After a wait in vain, this process does not wait for this long: no manager may be storing tasks. */
-const IMPATIENT_MS = 60_000;
+/** An agent waits for the manager in these steps, and then defers the message. */
+const WAITS_MS = [10, 20, 40, 80, 150, 300, 400];
+/** While it waits, an agent asks the managers this often to end their head start. One of them may be new. */
+const HURRY_MS = 100;
 
-interface Ports {
-  readonly tasks: QueueStore;
-  readonly agents: AgentStore;
-  readonly clock: Clock;
-}
+/** No submission has the number 0. */
+export const NEVER: Turn = { number: -1, after: [0] };
+
+/** Nothing was stored, because an earlier task must be stored first. */
+export class OutOfTurn extends Error {}
 
 /** What the order of storing decides: the positions in an order key, and which input of a unique key runs. */
 export function orderedBy({ order_key, unique }: TaskMessage): string[] {
@@ -29,41 +27,54 @@ export function orderedBy({ order_key, unique }: TaskMessage): string[] {
   return unique === undefined ? subjects : [...subjects, `unique ${unique.key}`];
 }
 
+let lastTurn = 0;
+
+/** Gives each list of subjects a turn, after the latest earlier one of each of its subjects. */
+export function turnsOf(subjectsOfEach: readonly (readonly string[])[]): Turn[] {
+  const latest = new Map<string, number>();
+  return subjectsOfEach.map((subjects) => {
+    const turn = { number: ++lastTurn, after: subjects.flatMap((subject) => latest.get(subject) ?? []) };
+    for (const subject of subjects) latest.set(subject, turn.number);
+    return turn;
+  });
+}
+
 export class ArrivalOrder {
   /** Whether this process has stored the latest published task that it tried to store, ahead of the manager. */
   isAheadOfManager = false;
-  readonly #ports: Ports;
-  readonly #turns = new Turns();
-  readonly #hurry: (manager: string) => void;
+  readonly #clock: Clock;
+  readonly #hurry: () => void;
   #hurriedAt = Number.NEGATIVE_INFINITY;
-  #impatientUntil = Number.NEGATIVE_INFINITY;
+  /** The latest wait was in vain. More waits would only keep slots from other tasks. */
+  #isManagerLate = false;
 
-  constructor(ports: Ports, hurry: (manager: string) => void) {
-    this.#ports = ports;
+  constructor(clock: Clock, hurry: () => void) {
+    this.#clock = clock;
     this.#hurry = hurry;
   }
 
-  /** Calls `store` when it no longer overtakes an earlier task. */
-  inOrder<T>(id: string, task: TaskMessage, store: () => Promise<T>): Promise<T> {
-    const subjects = orderedBy(task);
-    if (subjects.length === 0) return store();
-    return this.#turns.run(subjects, () => this.#awaitManager(id).then(store));
+  /** Repeats `store` for a moment while it rejects with OutOfTurn. The manager usually has its copy at the same time. */
+  async awaitManager<T>(store: () => Promise<T>): Promise<T> {
+    for (let tries = 0; ; tries++) {
+      try {
+        const stored = await store();
+        this.#isManagerLate = false;
+        return stored;
+      } catch (error) {
+        if (!(error instanceof OutOfTurn)) throw error;
+        if (tries === WAITS_MS.length) this.#isManagerLate = true;
+        // The first two tries often fail although the manager is prompt.
+        if (tries >= 2 || this.#isManagerLate) this.#hurryManagers();
+        if (this.#isManagerLate) throw error;
+        await sleep(this.#clock, WAITS_MS[tries]!);
+      }
+    }
   }
 
-  async #awaitManager(id: string): Promise<void> {
-    const { tasks, agents, clock } = this.#ports;
-    const began = clock.monotonic();
-    while (clock.monotonic() >= this.#impatientUntil) {
-      if ((await findOrSurvivor(tasks, id)) !== undefined) return;
-      const managers = await agents.managers();
-      if (managers.length === 0) return;
-      const now = clock.monotonic();
-      if (now - Math.max(began, this.#hurriedAt) >= HURRY_MS) {
-        this.#hurriedAt = now;
-        for (const manager of managers) this.#hurry(manager);
-      }
-      if (now - began >= MAX_WAIT_MS) this.#impatientUntil = now + IMPATIENT_MS;
-      else await sleep(clock, POLL_MS);
-    }
+  #hurryManagers(): void {
+    const now = this.#clock.monotonic();
+    if (now - this.#hurriedAt < HURRY_MS) return;
+    this.#hurriedAt = now;
+    this.#hurry();
   }
 }

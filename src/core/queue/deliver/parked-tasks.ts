@@ -7,7 +7,7 @@ import type { Delivery, IncomingMessage } from '../../../base/bus/port.js';
 import {
   agentKey,
   baseTopology,
-  classTopologies,
+  classTopology,
   exchangeName,
   ladderEntrance,
   plainKey,
@@ -126,7 +126,7 @@ export class ParkedTasks {
     // If no agent offers the capability, declare only the queue that is needed: clients can submit tasks under any
     // name, and each queue costs broker memory.
     const needsAll = offered && !isLazy(capability);
-    const wanted = needsAll ? topologiesOf(prefix, capability) : classTopologies(prefix, capability, priority);
+    const wanted = needsAll ? topologiesOf(prefix, capability) : [classTopology(prefix, capability, priority)];
     let isDeclared = true;
     try {
       for (const topology of wanted) await bus.declare(topology, 'once');

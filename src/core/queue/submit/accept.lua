@@ -5,7 +5,7 @@
 
 -- @include core/queue/task/common
 -- @include core/queue/attempt/start
--- @include core/queue/deliver/old-messages
+-- @lazy core/queue/timers/tombstones
 -- @lazy debounce
 -- @include base/redis/watermark
 -- @include core/queue/task/run-indexes
@@ -54,6 +54,8 @@ local function deduplicate(submission)
     lazy.merges.record(id, survivor, merge_digest)
     has_aliases = true
   end
+  -- The message of the submission can outlive its alias.
+  if submission.options.message and not is_foreign then lazy.tombstones.add_unstored(id, submission.task.capability) end
   return { 'deduplicated', survivor }
 end
 
@@ -77,11 +79,35 @@ local function compare_with_stored(submission)
   return { is_same and 'duplicate' or 'conflict' }
 end
 
-local has_spares
--- Whether a message outlived a task that has run without it. The claim that follows discards the message.
-local function is_spare_message(id)
-  if has_spares == nil then has_spares = redis.call('EXISTS', KEY.spare) == 1 end
-  return has_spares and redis.call('ZSCORE', KEY.spare, spare_entry(id, 1, 0)) and not is_stored(id)
+-- By capability. Read once per call.
+local with_tombstones = {}
+local function has_tombstones(submission)
+  local capability = submission.task.capability
+  with_tombstones[capability] = with_tombstones[capability]
+    or redis.call('EXISTS', KEY.tombstones(capability), KEY.spare)
+  return with_tombstones[capability] > 0 or submission.options.is_new_copy
+end
+
+-- The turns that this call has dealt with (deliver/arrival-order.ts).
+local passed = {}
+local function is_its_turn(options)
+  for _, turn in ipairs(options.after or {}) do
+    if not passed[turn] then return false end
+  end
+  return true
+end
+
+-- A task that Redis has no room for is submitted again, and so keeps its turn.
+local function pass_turn(options, refusal)
+  passed[options.turn] = is_its_turn(options) and not (refusal and refusal[1] == 'full')
+end
+
+-- -> the answer for a message that must not add a task | nil
+local function screen(submission)
+  local id, options = submission.id, submission.options
+  if is_stored(id) or may_be_alias() and lazy.merges.find(id) then return nil end
+  if lazy.tombstones.covers(id, submission.task.capability, options) then return { 'ended' } end
+  if not is_its_turn(options) then return { 'early' } end
 end
 
 -- Takes the id of a new task. -> nil | the answer for a submission that does not become a task
@@ -90,8 +116,9 @@ local function take_id(submission, watermark)
   -- Only a client-chosen id can collide with a run of several tasks, and such a task has a digest.
   local is_run = submission.task.digest and redis.call('EXISTS', KEY.run(id)) == 1
   if is_run then return lazy.compare_with_stored(submission) end
-  local is_claimed = options.taker and options.taker ~= '*'
-  if is_claimed and lazy.is_spare_message(id) then return { 'duplicate', submission.task.traceparent } end
+  local is_screened = options.message and (options.after or has_tombstones(submission))
+  local screened = is_screened and lazy.screen(submission)
+  if screened then return screened end
   local merged = (options.unique or options.merge_digest and may_be_alias()) and lazy.deduplicate(submission)
   if merged then return merged end
   local refusal = lack_of_room(submission, watermark)
@@ -186,11 +213,14 @@ end
 --   {"conflict"}: a different task or run has this id
 --   {"deduplicated", id of the task that holds the unique key}
 --   {"merged", id of that task}: the same submission was merged earlier
+--   {"ended"}: the message belongs to a task that has ended and was deleted
+--   {"early"}: an earlier task must be stored first
 --   {"order_full"}: its order key has too many unfinished tasks
 --   {"full", used bytes, maxmemory}: Redis has reached `watermark`; see watermark.lua
 --   {"refused", ...}: see refusal.lua
 local function accept(submission, watermark, lineage)
   local refusal = take_id(submission, watermark)
+  if submission.options.turn then lazy.pass_turn(submission.options, refusal) end
   if refusal then return refusal end
   index_task(submission)
   local state, needs_only_approval = first_wait(submission, lineage)

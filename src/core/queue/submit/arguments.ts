@@ -166,6 +166,10 @@ export function acceptedTask(
     recheck_ms: task.hasMessage === true ? RECHECK_MS : undefined,
     waitlisted_at: task.waitlisted && String(task.waitlisted.since),
     is_uncapped: task.waitlisted?.isUncapped || undefined,
+    message: task.source?.name,
+    is_new_copy: task.source?.isNewCopy,
+    turn: task.source?.turn?.number,
+    after: task.source?.turn?.after,
     fields: record.map(String),
   };
   return [task.id, task.body, jsonForLua(terms)];

@@ -19,7 +19,7 @@ import type { Entrance } from './watermark.js';
 import { isRejection, type TaskWriter } from './writer.js';
 
 export interface Published
-  extends Pick<NewTask, 'id' | 'hasMessage' | 'publishedIn' | 'fingerprint' | 'reply' | 'waitlisted'> {
+  extends Pick<NewTask, 'id' | 'hasMessage' | 'publishedIn' | 'fingerprint' | 'reply' | 'waitlisted' | 'source'> {
   /** Validated, and with the fields that its routing key supplies. */
   readonly task: PublishedTask;
   readonly stated: Stated;
@@ -41,6 +41,9 @@ export type Adoption =
   | { readonly outcome: 'known'; readonly traceparent: string | undefined }
   /** Another task holds its unique key. */
   | { readonly outcome: 'deduplicated' }
+  /** See SubmitAnswer. */
+  | { readonly outcome: 'ended' }
+  | { readonly outcome: 'early' }
   /** Another task or a run has its id. */
   | { readonly outcome: 'conflict' };
 
@@ -69,7 +72,7 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
 
   async build({ id, origin, tasks: [placed] }: Placed): Promise<NewTask[]> {
     const { tasks, limits, policies, storeTime } = this.#writer.deps;
-    const { kind, hasMessage, publishedIn, fingerprint, reply, waitlisted, expiresInMs } = this.#published;
+    const { kind, hasMessage, publishedIn, fingerprint, reply, waitlisted, source, expiresInMs } = this.#published;
     let spec = placed!;
     if (kind !== 'restored' && hasTenantKeys(spec)) spec = await withStoredKeysOfOne(tasks, id, spec);
     const record = prepareTask(id, spec, origin.traceparent, limits, policies);
@@ -80,6 +83,7 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
       fingerprint,
       reply,
       waitlisted,
+      source,
       startBy: expiresInMs === undefined ? undefined : startBy(record, await storeTime(), expiresInMs),
     };
     Object.assign(record, arrival);
@@ -119,6 +123,9 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
     switch (answer.outcome) {
       case 'accepted':
         return { outcome: 'stored', ready: answer.ready };
+      case 'ended':
+      case 'early':
+        return answer;
       case 'deduplicated':
         await writer.requireOwnHolder(answer.id, record);
         return { outcome: 'deduplicated' };

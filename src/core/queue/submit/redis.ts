@@ -20,6 +20,7 @@ const scripts = {
   submitRun: loadScript(FOLDER, 'submit-run'),
   uniqueHolder: loadReader(FOLDER, 'read-unique-holder'),
   fingerprints: loadScript(FOLDER, 'read-fingerprints'),
+  addOutOfTurn: loadScript(FOLDER, 'add-out-of-turn'),
   giveUpOrder: loadScript(FOLDER, 'give-up-order'),
   survivorOf: loadReader(FOLDER, 'read-survivor'),
 };
@@ -29,6 +30,9 @@ const MAX_CONCURRENT_CHUNKS = 4;
 /** The number of dependents handled per release() call. */
 const RELEASE_TASKS = 250;
 
+/** An agent defers a task several times within this period. */
+const OUT_OF_TURN_MS = 10_000;
+
 interface Submission {
   readonly task: NewTask;
   readonly context: SubmitContext;
@@ -37,7 +41,7 @@ interface Submission {
 }
 
 export function redisNewTasks(
-  { redis, keys, execute }: TaskConnection,
+  { redis, keys, execute, storeTime }: TaskConnection,
   { release }: Pick<TaskUpkeepStore, 'release'>,
   policies: Policies,
 ) {
@@ -60,6 +64,16 @@ export function redisNewTasks(
     async fingerprints(ids) {
       return ids.length === 0 ? [] : ((await execute(scripts.fingerprints, ids)) as string).split(' ');
     },
+
+    async addOutOfTurn(id) {
+      await execute(scripts.addOutOfTurn, [id, OUT_OF_TURN_MS]);
+    },
+
+    countOutOfTurn: () =>
+      withStoreErrors(
+        async () => redis.zcount(keys.outOfTurn, (await storeTime()) - OUT_OF_TURN_MS, '+inf'),
+        'countOutOfTurn',
+      ),
 
     async submitRun(run, context) {
       if (run.append) validateAddition(run.tasks);

@@ -16,6 +16,22 @@ export interface FromWaitlist {
   readonly heldUntil?: number | undefined;
 }
 
+/** A position among the published tasks whose order matters. See deliver/arrival-order.ts. */
+export interface Turn {
+  readonly number: number;
+  /** The task is stored only in the same script call as these turns, and after them. */
+  readonly after: readonly number[];
+}
+
+/** The message from which a task is stored. */
+export interface SourceMessage {
+  /** Its attempt and, after a move, its number of deaths. */
+  readonly name: string;
+  /** It is the managers' copy of a publication, which may use the id of a deleted task again. */
+  readonly isNewCopy?: true | undefined;
+  readonly turn?: Turn | undefined;
+}
+
 /** A validated task with defaults applied. Times are Unix ms. */
 export interface NewTask {
   readonly id: string;
@@ -51,6 +67,7 @@ export interface NewTask {
   readonly waitlisted?: FromWaitlist | undefined;
   /** Another program has published a message from which the first attempt can start. */
   readonly hasMessage?: boolean;
+  readonly source?: SourceMessage | undefined;
   /** A copy of these fields of the message. The tasks of one call have the same labels. */
   readonly lineage?: Lineage;
   /** Set for work that has begun before. See rules/level.ts. */
@@ -111,6 +128,10 @@ export type SubmitAnswer =
   | { readonly outcome: 'duplicate'; readonly traceparent?: string }
   /** A different task is already stored under this id. */
   | { readonly outcome: 'conflict' }
+  /** Nothing was stored, because the task of this message has ended and was deleted. */
+  | { readonly outcome: 'ended' }
+  /** Nothing was stored, because it is not this task's turn. */
+  | { readonly outcome: 'early' }
   /** Nothing was stored, because the root would exceed `maxDescendants`. */
   | { readonly outcome: 'too_many' }
   /** Nothing was stored, because its order key has too many unfinished tasks. */
@@ -168,6 +189,10 @@ export interface NewTaskStore {
   submit(task: NewTask, context: SubmitContext, digest: string, assigns?: boolean): Promise<SubmitAnswer>;
   /** For each id, the fingerprint of the published message from which its task was stored, or '' if there is none. */
   fingerprints(ids: readonly string[]): Promise<readonly string[]>;
+  /** Records that an agent has deferred a published task until a manager stores it. */
+  addOutOfTurn(id: string): Promise<void>;
+  /** The number of tasks that were deferred so in the last ten seconds. */
+  countOutOfTurn(): Promise<number>;
   submitRun(run: NewRun, context: SubmitContext): Promise<SubmitRunAnswer>;
   /** The other task that holds the unique key with this digest, if the task `id` claimed it now. */
   uniqueHolder(id: string, digest: string): Promise<string | undefined>;

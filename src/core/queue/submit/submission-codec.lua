@@ -15,6 +15,10 @@
 --     recheck_ms: if its published message is queued, the time until a manager checks for its loss
 --     waitlisted_at: ms, if it comes from a waitlist. This counts as the time of its submission
 --     is_uncapped: true if a repair takes it from there
+--     message: '<attempt>', then ' <deaths>' after a move, if the task is stored from a message. The script must then
+--       include merges.lua
+--     is_new_copy: true if that message is the first copy of a publication
+--     turn, after: its number, and those of the submissions that this call must deal with first
 --     fields: the record as field, value, field, value ..., stored verbatim
 -- -> the submission. Its `fields` are the record with the time of submission, and `task` is the same as a table.
 local function decode_submission(id, body, terms)

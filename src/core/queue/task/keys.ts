@@ -48,7 +48,7 @@ export const taskKeys = {
     (target: string) => `waiters:${target}`,
     'zset per task or run; id of a suspended task waiting for it -> ms when the wait started; until it finishes',
   ),
-  // These ten are named like `waiters`, so that existing Redis users may access them.
+  // These are named like `waiters`, so that existing Redis users may access them.
   orderQueue: key(
     (orderKey: string) => `waiters:#order:${orderKey}`,
     'zset per order key; id of an unfinished task -> its position, or 0 for a head that keeps its turn against a replayed task; until its last task ends',
@@ -73,6 +73,18 @@ export const taskKeys = {
   spare: key(
     'waiters:#spare',
     'zset; "<task id> <attempt>", then " <deaths>" after a move -> ms when its message became obsolete, as the attempt started ahead of it or a backlog was repaired; until an agent drops that message, or for 30 days',
+  ),
+  tombstones: key(
+    (place: string) => `waiters:#tombstones:${place}`,
+    'zset per capability, and #copies for the ingest queue; digest of the id of a deleted task -> ms from which an empty queue proves that it has no message; until then',
+  ),
+  drained: key(
+    'waiters:#drained',
+    'hash; capability or #copies -> ms when its queues were last empty, or 0; while it has tombstones, and for one retention period',
+  ),
+  outOfTurn: key(
+    'waiters:#out-of-turn',
+    'zset; id of a published task that waits for a manager to store it in order -> ms when an agent last deferred it; 10 s',
   ),
   expiring: key(
     'waiters:#expiring',
@@ -287,6 +299,7 @@ export const queueFields = {
   risk: number('ri', 'for a task that needs approval: its risk, 0 to 1'),
   handoffs: number('hn', 'number of handoff requests'),
   handed_over: number('ho', 'number of completed handoffs'),
+  handed_from: text('hf', 'its capability before each handoff, separated by spaces'),
   asks: text('hq', 'number of the last handoff that requires acceptance, and the token of the requesting attempt'),
   due_at: time('du', 'ms when its message returns from the delay queues of RabbitMQ for the next attempt'),
   confirmed_due_at: time('dc', 'the due_at of the last such message that RabbitMQ confirmed'),

@@ -5,6 +5,7 @@
 
 -- @include core/queue/task/common
 -- @include core/queue/task/run-indexes
+-- @lazy tombstones
 
 local max, has_postgres = tonumber(ARGV[4]), ARGV[5] == '1'
 local visited, deleted = 0, 0
@@ -98,6 +99,7 @@ local function has_stopping_task(id)
 end
 
 local function delete(id)
+  lazy.tombstones.add(id)
   redis.call('UNLINK', KEY.task(id), KEY.body(id), KEY.outcome(id), KEY.open(id), KEY.after(id), KEY.dependents(id))
   redis.call('UNLINK', KEY.watchers(id), KEY.fallen(id), KEY.history(id), KEY.once(id), KEY.handoffs(id))
   -- Tasks that are still waiting for this one resume at a manager's next check.

@@ -12,6 +12,7 @@ const scripts = {
   popFinishedRuns: loadScript(FOLDER, 'pop-finished-runs'),
   expire: loadScript(FOLDER, 'expire'),
   review: loadScript(FOLDER, 'review'),
+  tombstones: loadScript(FOLDER, 'change-tombstones'),
   reviewMerges: loadScript(FOLDER, 'review-merges'),
 };
 
@@ -32,6 +33,19 @@ export function redisUpkeep({ redis, keys, execute }: TaskConnection, hasPostgre
 
     async expire(limit) {
       return (await execute(scripts.expire, [limit, Number(hasPostgres)])) as number;
+    },
+
+    async addTombstone(id, capability) {
+      await execute(scripts.tombstones, ['add', id, capability]);
+    },
+
+    async markIngested(validUntil) {
+      return (await execute(scripts.tombstones, ['copies', validUntil])) as string[];
+    },
+
+    async clearTombstones(at, busy) {
+      const queues = [...busy].flatMap(([capability, classes]) => [capability, classes.join('')]);
+      await execute(scripts.tombstones, ['queues', at, ...queues]);
     },
 
     async *review(purge) {

@@ -17,8 +17,8 @@
 local before, is_dry, drained = tonumber(ARGV[6]), ARGV[7] == '1', ARGV[8]
 local runs, tasks, needed, replayable, queued = 0, 0, 0, 0, 0
 
--- Whether a task ended while its message was in RabbitMQ, and that may still be there. An agent that finds no record
--- for a message takes the task for lost, and runs it.
+-- Whether a task ended while its message was in RabbitMQ, and that may still be there. Its input would then survive the
+-- purge.
 local function is_queued(id)
   local task =
     HMGET(KEY.task(id), TASK.state, TASK.capability, TASK.ready_at, TASK.started_at, TASK.due_at, TASK.assigned_to)

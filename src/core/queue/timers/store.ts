@@ -1,4 +1,5 @@
 // The part of the task store that a manager's timers use.
+import type { PriorityClass } from '../../../base/priority.js';
 import type { Purge, Reviewed } from '../../ports/retention/contract.js';
 import type { SettleAnswer } from '../task/store-types.js';
 import type { RunOutcome } from '../waits/store.js';
@@ -67,4 +68,13 @@ export interface TaskUpkeepStore {
    * theirs may still be queued.
    */
   review(purge?: Purge): AsyncIterable<Reviewed>;
+  /** Makes agents drop the messages of a published task that gets no record. See tombstones.lua. */
+  addTombstone(id: string, capability: string): Promise<void>;
+  /**
+   * Call it when the managers have caught up with the ingest queue. Until `validUntil`, the copy of a deleted task counts
+   * as a new publication. Resolves to the capabilities that have tombstones for clearTombstones().
+   */
+  markIngested(validUntil: number): Promise<readonly string[]>;
+  /** Removes the tombstones whose messages are gone. `busy`: by capability, the classes that had messages at `at`. */
+  clearTombstones(at: number, busy: ReadonlyMap<string, readonly PriorityClass[]>): Promise<void>;
 }

@@ -8,7 +8,6 @@
 -- Its reply: {"done", {tasks that are now ready}} | {"changed"} | {"expiring"}; see BacklogAnswer
 
 -- @include core/queue/task/prelude
--- @include core/queue/deliver/old-messages
 -- @include core/queue/graph/cancellation/as-selected
 -- @include core/queue/task/calls
 
@@ -22,10 +21,7 @@ local function move(given)
   if not is_as_selected(task, states, seen) then return { 'changed' } end
   if redis.call('GET', KEY.body(id)) ~= judged_body then return { 'changed' } end
   if can_expire(task) then return { 'expiring' } end
-  if state == 'ready' or task.queued_for then
-    mark_spare(id, task)
-    redis.call('HINCRBY', KEY.leftovers, task.capability, 1)
-  end
+  if state == 'ready' or task.queued_for then redis.call('HINCRBY', KEY.leftovers, task.capability, 1) end
 
   -- Its positions at limits and locks are named after its capability, which may also declare limits.
   if state == 'ready' then

@@ -12,7 +12,9 @@ end
 -- `agent`: the only agent that may run the task from now on | '' any.
 local function transfer(id, number, answer, capability, agent, body)
   local key = KEY.task(id)
-  redis.call('HSET', key, TASK.capability, capability)
+  local task = HMGET(key, TASK.capability, TASK.handed_from)
+  local handed_from = (task.handed_from and task.handed_from .. ' ' or '') .. task.capability
+  redis.call('HSET', key, TASK.capability, capability, TASK.handed_from, handed_from)
   if agent == '' then
     redis.call('HDEL', key, TASK.assigned_to)
   else

@@ -75,6 +75,7 @@ local function blank(id)
   local task = HMGET(key, TASK.state, TASK.finished_at, TASK.capability, TASK.attempt, TASK.in_run, TASK.tenant)
   if not task.finished_at or is_archived(id) then return true end
   unindex(id, task)
+  lazy.tombstones.add(id)
   local stored = redis.call('HGETALL', key)
   for i = 1, #stored, 2 do
     if not KEPT[stored[i]] then redis.call('HDEL', key, stored[i]) end

@@ -4,7 +4,7 @@
 
 import { reportFailure } from '../../../base/async/service.js';
 import type { Bus } from '../../../base/bus/port.js';
-import { capabilityReturns, capabilityTopology, inboxReturns, inboxTopology } from '../../../base/bus/topology.js';
+import { capabilityTopology, inboxReturns, inboxTopology } from '../../../base/bus/topology.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { sleep } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
@@ -119,7 +119,7 @@ export function leaveAgentQueues(instance: CoreInstance, agentId: string, capabi
   for (const topology of [
     inboxTopology(prefix, agentId),
     inboxReturns(prefix, agentId),
-    ...unused.flatMap((name) => [capabilityTopology(prefix, name), capabilityReturns(prefix, name)]),
+    ...unused.map((name) => capabilityTopology(prefix, name)),
   ])
     bus.forget(topology);
 }
@@ -131,21 +131,16 @@ export async function restoreAgentQueues(
   capabilities: readonly string[],
 ): Promise<void> {
   await declareQueues(queuePortsOf(instance, 'once'), agentId, capabilities, 'once');
-  bindReturns(instance, agentId, capabilities, 'once');
+  bindReturns(instance, agentId, 'once');
 }
 
 /**
  * Creates the retry bindings in the background, so that the agent starts sooner. Until they exist, a manager forwards
  * retries.
  */
-export function bindReturns(
-  instance: CoreInstance,
-  agentId: string,
-  capabilities: readonly string[],
-  how?: 'once',
-): void {
+export function bindReturns(instance: CoreInstance, agentId: string, how?: 'once'): void {
   if (instance.config.MUSTER_TOPOLOGY !== 'create') return;
-  declareReturns(queuePortsOf(instance, how), agentId, capabilities, how).catch((error) => {
+  declareReturns(queuePortsOf(instance, how), agentId, how).catch((error) => {
     // The agent stopped during the declaration.
     if (instance.closed) return;
     reportFailure(instance.emitter, 'returns', error);

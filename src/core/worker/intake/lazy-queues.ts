@@ -6,7 +6,7 @@
 import { exponentialMs } from '../../../base/async/backoff.js';
 import { reportFailure } from '../../../base/async/service.js';
 import { ACCESS_REFUSED, causeCode } from '../../../base/bus/amqp-errors.js';
-import { classTopologies } from '../../../base/bus/topology.js';
+import { classTopology } from '../../../base/bus/topology.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
@@ -94,7 +94,7 @@ export class LazyQueues {
     try {
       // The manager may lack the permission to declare the queue.
       if (wanted !== undefined && config.MUSTER_TOPOLOGY === 'create' && this.#isRunning)
-        for (const topology of sources.flatMap((one) => classTopologies(config.MUSTER_PREFIX, one.capability!, wanted)))
+        for (const topology of sources.map((one) => classTopology(config.MUSTER_PREFIX, one.capability!, wanted)))
           await ports.bus.declare(topology, 'once');
     } catch (error) {
       if (this.#isRunning) reportFailure(emitter, 'intake', error);

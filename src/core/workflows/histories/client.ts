@@ -21,6 +21,7 @@ import { type Owned, ownedBy, requireOwn, storedName } from '../../queue/submit/
 import type { TaskCursor } from '../../queue/task/lookup.js';
 import { strictest, type Untrusted } from '../../queue/task/untrusted/contract.js';
 import type { SubmitOptions, TaskHandle } from '../../tasks/client.js';
+import { isFinal } from '../../tasks/contract.js';
 import {
   conversationKey,
   entryNumber,
@@ -33,7 +34,14 @@ import {
   type WorkflowState,
   type WorkflowStep,
 } from './contract.js';
-import { WorkflowEnded, WorkflowExists, WorkflowFull, WorkflowNotFound, WorkflowStateChanged } from './errors.js';
+import {
+  WorkflowEnded,
+  WorkflowExists,
+  WorkflowFull,
+  WorkflowNotFound,
+  WorkflowNotStarted,
+  WorkflowStateChanged,
+} from './errors.js';
 import { type Forker, fork } from './fork.js';
 import type { Entry } from './history.js';
 import { type Interrupted, whichInterrupted } from './interrupted.js';
@@ -481,9 +489,14 @@ export class Workflows {
   }
 
   async #find(id: string): Promise<StoredWorkflow> {
-    const found = await this.#findOwn(id);
-    if (found === undefined) throw WorkflowNotFound(id);
-    return found;
+    const { pendingTasks, ports } = this.#instance;
+    const found = await pendingTasks.orRelayed(id, () => this.#findOwn(id));
+    if (found !== undefined) return found;
+    await this.#requireOwnTask(id);
+    const task = await ports.tasks.find(id);
+    throw task !== undefined && !isFinal(task.status) && task.attempt <= 1
+      ? WorkflowNotStarted(id)
+      : WorkflowNotFound(id);
   }
 
   async #write(id: string, change: Change): Promise<StoredWorkflow> {

@@ -52,7 +52,7 @@ export interface Source {
   read(trigger: EventTrigger, message: IncomingMessage, token: string): Promise<Received | undefined>;
 }
 
-/** `problem`: why the body cannot be read. */
+/** `problem`: why the message cannot be used. */
 export type Received = Undelivered & { readonly problem?: string };
 
 interface Held {

@@ -3,6 +3,7 @@
 import { hash } from 'node:crypto';
 import { isGarbled } from '../../../base/bus/codec.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
+import { isRanked, rankProblem } from '../../../base/bus/rank.js';
 import { compressionOf, decompress, exceedsMemory } from '../../../base/json/body.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { quoteLongNumbers, readJson } from '../../../base/json/parse.js';
@@ -14,6 +15,7 @@ import { passedOn, untrusted, untrustedFrom } from '../../../core/queue/task/unt
 import type { Received, Source } from './consumer.js';
 import { type Incoming, traceOf } from './deliver.js';
 import type { TriggerHost } from './ports.js';
+import { isOrdered } from './queue-source.js';
 import { causesOf, maxBodyBytes, OF_DELIVERIES, receiptsWithoutId } from './rules.js';
 import type { Receipts } from './store.js';
 
@@ -23,7 +25,11 @@ export const topicSource = (instance: TriggerHost, queue: string): Source => ({
   queue,
   isForeign: false,
   orderOf: () => '',
-  read: (_, message, token) => readEvent(instance, message, token),
+  async read(trigger, message, token) {
+    const received = await readEvent(instance, message, token);
+    if (received === undefined || !isRanked(message) || !isOrdered(trigger)) return received;
+    return { problem: rankProblem('this trigger'), ...received };
+  },
 });
 
 async function readEvent(

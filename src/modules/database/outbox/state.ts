@@ -8,6 +8,7 @@ import { systemClock } from '../../../base/time/clock.js';
 import type { ReadOutbox } from '../../../core/ports/outbox.js';
 import type { CoreReader } from '../../../core/stores.js';
 import { PendingTasks } from '../../../core/tasks/pending.js';
+import { isIngestQueueRead } from '../../../core/tasks/unstored.js';
 import { describeFailure, openDatabase } from '../tables.js';
 import type { OutboxState } from './contract.js';
 import { OutboxStore } from './store.js';
@@ -45,8 +46,14 @@ export function outboxReader(config: Config): ReadOutbox {
 }
 
 /** For a process that only reads the stores, and so has no instance. */
-export const pendingTasksOf = ({ tasks, relays, config }: CoreReader): PendingTasks =>
-  new PendingTasks({ tasks, relays, clock: systemClock, readOutbox: outboxReader(config) });
+export const pendingTasksOf = (stores: CoreReader): PendingTasks =>
+  new PendingTasks({
+    tasks: stores.tasks,
+    relays: stores.relays,
+    clock: systemClock,
+    readOutbox: outboxReader(stores.config),
+    awaitIngest: () => isIngestQueueRead(stores, systemClock),
+  });
 
 async function read<T>(config: Config, url: string, query: (store: OutboxStore) => Promise<T>): Promise<T> {
   const { tables, close } = openDatabase(config, url, { onlyReads: true });

@@ -77,6 +77,7 @@ interface Step {
   readonly token: string;
   readonly commands: readonly Command[];
   readonly seals?: string;
+  readonly leaving?: readonly string[];
   readonly opens?: readonly string[];
   readonly ends?: true;
 }
@@ -202,8 +203,15 @@ export class RedisTrees {
   *#deletion({ root, token, digest }: Claim, tree: WholeTree): Generator<Step, undefined> {
     const ids = idsOf(root, tree.runs);
     for (let from = 0; from < ids.length; from += TASKS_PER_CALL) {
-      const commands = ids.slice(from, from + TASKS_PER_CALL).map((id) => deleting(this.#layouts.task, id));
-      const step = { root, token, commands, ...(from + TASKS_PER_CALL >= ids.length && { ends: true as const }) };
+      const leaving = ids.slice(from, from + TASKS_PER_CALL);
+      const commands = leaving.map((id) => deleting(this.#layouts.task, id));
+      const step = {
+        root,
+        token,
+        commands,
+        leaving,
+        ...(from + TASKS_PER_CALL >= ids.length && { ends: true as const }),
+      };
       yield from === 0 ? { ...step, seals: digest, commands: this.#unlisting(tree).concat(commands) } : step;
     }
   }

@@ -38,6 +38,8 @@ const BY_ID = [
   'findRun',
   'forget',
   'giveUpOrder',
+  'addOutOfTurn',
+  'addTombstone',
   'handoffs',
   'hasOrderKey',
   'history',
@@ -211,6 +213,13 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     popFinishedRuns: (limit) => router.upTo(limit, (store, some) => store.popFinishedRuns(some)),
     async expire(limit) {
       return Math.min(limit, sum(await router.available((store) => store.expire(limit))));
+    },
+    countOutOfTurn: async () => sum(await router.available((store) => store.countOutOfTurn())),
+    async markIngested(validUntil) {
+      return [...new Set((await router.available((store) => store.markIngested(validUntil))).flat())];
+    },
+    async clearTombstones(at, busy) {
+      await router.available((store) => store.clearTombstones(at, busy));
     },
     async *review(purge) {
       for (const store of stores) yield* store.review(purge);

@@ -6,12 +6,13 @@ import { sleep } from '../../../base/time/clock.js';
 import type { Purge, PurgeReport, Reviewed } from '../../../core/ports/retention/contract.js';
 import { sweepTrees } from '../../../core/queue/graph/cancellation/sweeper.js';
 import { offeredNames } from '../../../core/registry/contract.js';
+import { requireIngested } from '../../../core/tasks/unstored.js';
 import { purgeHistories, recordEnds } from '../../../core/workflows/histories/expiry.js';
 import { reviewGraphs } from '../../../integrations/langgraph/graphs/sweeper.js';
-import { requireIngested } from '../../backlog/unstored.js';
 import { countLetters } from './old-letters.js';
 import type { RetentionHost } from './ports.js';
 import { releaseReferences } from './references.js';
+import { markIngested } from './tombstones.js';
 
 /**
  * A process that has assigned a task checks for up to 6 s that Redis has not lost it, and would store a purged task
@@ -54,7 +55,10 @@ export async function purge(
     onWait?.(waitMs);
     await sleep(clock, waitMs);
   }
-  if (!dryRun) await requireIngested(instance, 'nothing was deleted: a purged task could run again');
+  if (!dryRun) {
+    await requireIngested(instance, 'nothing was deleted: their copies may hold purged inputs');
+    await markIngested(instance, await schedules.now());
+  }
   for await (const step of steps(instance, { before, dryRun, drained: await drainedCapabilities(instance) })) {
     addCounts(report.deleted, step.deleted);
     addCounts(report.kept, step.kept);

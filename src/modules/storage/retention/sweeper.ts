@@ -11,6 +11,7 @@ import { countLetters } from './old-letters.js';
 import type { RetentionHost } from './ports.js';
 import { releaseReferences } from './references.js';
 import { isSamePolicy } from './rules.js';
+import { tombstoneSweeper } from './tombstones.js';
 
 const INTERVAL_MS = 5000;
 const BATCH = 250;
@@ -19,7 +20,13 @@ const LETTERS_INTERVAL_MS = 60_000;
 const REFERENCES_INTERVAL_MS = 300_000;
 
 export function retentionSweepers(instance: RetentionHost): Service[] {
-  return [expirer(instance), reviewer(instance), letterExpirer(instance), referenceExpirer(instance)];
+  return [
+    expirer(instance),
+    reviewer(instance),
+    letterExpirer(instance),
+    referenceExpirer(instance),
+    tombstoneSweeper(instance),
+  ];
 }
 
 function referenceExpirer({ ports, emitter }: RetentionHost): Service {

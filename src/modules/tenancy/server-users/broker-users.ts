@@ -149,7 +149,7 @@ function otherUser(prefix: string, user: RosterUser, instances: readonly string[
       const kept = `${quoted(prefix)}\\.(dlq\\.${NAME}|unrouted|waitlist\\..+)`;
       // Since 4.2.6, RabbitMQ shows a queue's length only to users with some permission on it. Write permission does
       // not allow reading its messages.
-      const counted = `${quoted(prefix)}\\.(task\\.${NAME}\\.p[0-3]|inbox\\.${ID}|letters|rescue|ingest(-\\d+)?|sub\\.trigger\\..+)`;
+      const counted = `${quoted(prefix)}\\.(task\\.${NAME}\\.p[0-3]|inbox\\.${ID}|letters|rescue|published|ingest(-\\d+)?|sub\\.trigger\\..+)`;
       // To count and delete durable subscriptions, to remove their patterns, and to replay their events.
       const subscriptions = `${quoted(prefix)}\\.sub\\.${ID}(\\.${NAME})?`;
       return {

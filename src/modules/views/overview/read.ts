@@ -84,18 +84,20 @@ export class FleetReader {
       overviews.countDeferred(),
     ]);
     const { agents: records, broker, paused, breakers } = work;
-    const [votes, subscriptions, waitingTriggers, releases, caps, failedReplies] = await Promise.all([
+    const [votes, subscriptions, waitingTriggers, releases, caps, failedReplies, outOfTurn] = await Promise.all([
       votesOf(stores, new Set(records.map(({ agent_id }) => agent_id))),
       readSubscriptions(stores, nowMs, broker !== 'unreachable'),
       readWaitingTriggers(stores, triggers, broker !== 'unreachable'),
       readReleases(stores, records),
       tasks.capStates(),
       tasks.failedReplies(),
+      tasks.countOutOfTurn(),
     ]);
     return {
       ...work,
       caps,
       failedReplies,
+      outOfTurn,
       spentTenants,
       changedCode: { mismatched, missing, deferred },
       releases,

@@ -108,6 +108,8 @@ export interface Fleet extends Work {
   readonly stopped: readonly WatchedTrigger[];
   readonly notificationRules: readonly StoredRule[];
   readonly failedReplies?: readonly FailedReply[];
+  /** The published tasks that agents have just deferred, because no manager has stored them. */
+  readonly outOfTurn?: number;
   readonly subscriptions?: readonly SubscriptionState[];
   readonly waitingTriggers?: readonly WaitingTrigger[];
   readonly outbox?: Overview['outbox'];
@@ -173,6 +175,7 @@ const URGENCY: Readonly<Record<NeedKind, number>> = {
   agents_unavailable: 2,
   hung: 1,
   crashing: 1,
+  manager_late: 1,
   backlog_full: 2,
   server_degraded: 2,
   breaker_open: 2,
@@ -240,7 +243,7 @@ function needsOf(fleet: Fleet): Need[] {
   ]);
 }
 
-function serverNeeds({ broker, managers }: Fleet): Need[] {
+function serverNeeds({ broker, managers, outOfTurn = 0 }: Fleet): Need[] {
   const needs: Need[] = [];
   if (broker === 'unreachable')
     needs.push({
@@ -265,6 +268,14 @@ function serverNeeds({ broker, managers }: Fleet): Need[] {
       note: 'Tasks of dead agents are not recovered, timers and schedules do not fire, and lost messages are not republished.',
       count: 0,
       command: 'muster manager',
+    });
+  if (outOfTurn > 0)
+    needs.push({
+      kind: 'manager_late',
+      title: `At least ${count(outOfTurn, 'published task')} with an order key or a unique key ${outOfTurn === 1 ? 'is' : 'are'} waiting for a manager`,
+      note: 'Only a manager stores such tasks, to keep their order. None is running, or the one that reads them is overloaded or frozen.',
+      count: outOfTurn,
+      command: managers === 0 ? 'muster manager' : 'muster doctor',
     });
   return needs;
 }

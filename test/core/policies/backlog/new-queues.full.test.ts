@@ -3,7 +3,7 @@
 import { setTimeout } from 'node:timers/promises';
 import type { MessageProperties } from 'amqplib';
 import { COPY_HEADER } from '../../../../src/base/bus/names.js';
-import { classTopologies } from '../../../../src/base/bus/topology.js';
+import { classTopology } from '../../../../src/base/bus/topology.js';
 import { capability } from '../../../../src/index.js';
 import { openManagement } from '../../../../src/modules/tenancy/server-users/management.js';
 import { eventually } from '../../../support/eventually.js';
@@ -117,7 +117,7 @@ it.each(['deleted', 'unbound'])(
     await w.manager();
     await w.stopManagers();
     const { bus } = w.client.instance.ports;
-    const topology = classTopologies(w.prefix, 'job', 2)[0]!;
+    const topology = classTopology(w.prefix, 'job', 2);
     await bus.declare(topology, 'once');
     const channel = await (await w.amqp()).createConfirmChannel();
     await channel.bindExchange(`${w.prefix}.ingest.job.p2.bridge`, `${w.prefix}.task`, 'task.job.p2');

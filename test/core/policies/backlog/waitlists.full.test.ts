@@ -1,7 +1,7 @@
 // What only real servers can show about waitlists: RabbitMQ's dead-lettering, a manager that is unavailable, and erasure.
 // As an administrator: the tests stop the manager. redis-store.live.test.ts uses the shipped logins.
 
-import { ingestTopology } from '../../../../src/base/bus/topology.js';
+import { ingestQueue } from '../../../../src/base/bus/names.js';
 import { queueOf } from '../../../../src/core/policies/backlog/waitlist/message.js';
 import { capability } from '../../../../src/index.js';
 import { reportLines } from '../../../../src/modules/backlog/text.js';
@@ -65,7 +65,7 @@ it('reports the messages that wait for a manager to create their queue', async (
 it('reports that an unresponsive manager may hold published tasks', async () => {
   await w.manager();
   await w.stopManagers();
-  const { name } = ingestTopology(w.prefix, w.client.instance.config.MUSTER_RETENTION_MS).queues[0]!;
+  const name = ingestQueue(w.prefix);
   const frozen = await (await w.amqp()).createChannel();
   await frozen.prefetch(256);
   await frozen.consume(name, () => {});

@@ -5,7 +5,6 @@ import { MemoryWorld } from '../../../../src/app/memory-stores.js';
 import type { IncomingMessage } from '../../../../src/base/bus/port.js';
 import {
   baseTopology,
-  capabilityReturns,
   capabilityTopology,
   exchangeName,
   ladderEntrance,
@@ -68,7 +67,6 @@ it('a retry that exceeds the delivery limit ends its task with one dead letter',
   await bus.declare(baseTopology('index'));
   await bus.declare(capabilityTopology('index', 'work'));
   await bus.declare(ladderTopology('index'));
-  await bus.declare(capabilityReturns('index', 'work'));
   const task = await client.submit('work');
   const queue = taskQueue('index', 'work', 2);
   const first = await eventually(

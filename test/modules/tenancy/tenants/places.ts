@@ -46,7 +46,7 @@ async function* inQueues({ client, redis, prefix, keyPrefix }: World): AsyncGene
   const { bus } = client.instance.ports;
   const shelves = await redis.smembers(`${keyPrefix}:shelves`);
   for (const queue of new Set([...queuesOf(prefix, await namesWithQueues(redis, prefix)), ...shelves])) {
-    if (/\.(feed|ingest)$/.test(queue) || (await bus.inspect(queue)) === undefined) continue;
+    if (/\.(feed|published)$/.test(queue) || (await bus.inspect(queue)) === undefined) continue;
     const held = [];
     for (let delivery = await bus.get(queue); delivery !== undefined; delivery = await bus.get(queue))
       held.push(delivery);

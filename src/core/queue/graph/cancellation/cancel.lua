@@ -21,7 +21,6 @@
 --   {"unknown"}
 
 -- @include core/queue/task/prelude
--- @include core/queue/deliver/old-messages
 -- @include core/ledger/outbox
 -- @lazy core/queue/waits/suspended
 -- @include core/queue/graph/finish-task
@@ -58,8 +57,6 @@ local function cancel(given)
     return { 'already_final', state, '', capability, {}, {}, {}, 0 }
   end
   record_decision(decision)
-  -- The queue of a backlog may stay paused or stuck for longer than the record is kept.
-  if backlog_states ~= '' and (state == 'ready' or task.queued_for) then mark_spare(id, task) end
   local is_stopping = state == 'running' and lazy.grace.begin(id, task)
   local marked = with_descendants == '1' and { cancel_descendants(id, task, requester) } or {}
   local ready, ended, parents = {}, {}, {}

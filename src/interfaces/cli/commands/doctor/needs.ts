@@ -8,7 +8,6 @@ import {
   exchangesOf,
   feedTopology,
   inboxTopology,
-  ingestTopology,
   instanceTopology,
   ladderTopology,
   pushedRequestsTopology,
@@ -47,7 +46,7 @@ const FIXED_READING_CHANNELS = 7;
 const EXCHANGES_PER_TAP = 2;
 
 /** An installation without agents is treated as having one, with one capability. */
-export function needsOf(config: Pick<Config, 'MUSTER_PREFIX' | 'MUSTER_RETENTION_MS'>, fleet: Fleet): Needs {
+export function needsOf(config: Pick<Config, 'MUSTER_PREFIX'>, fleet: Fleet): Needs {
   const { MUSTER_PREFIX: prefix } = config;
   const capabilities = fleet.capabilities.length > 0 ? fleet.capabilities : ['example'];
   const agents = fleet.agents.length > 0 ? fleet.agents : [{ id: 'example', capabilities: capabilities.slice(0, 1) }];
@@ -57,7 +56,6 @@ export function needsOf(config: Pick<Config, 'MUSTER_PREFIX' | 'MUSTER_RETENTION
     ladderTopology(prefix),
     addressTopology(prefix),
     feedTopology(prefix),
-    ingestTopology(prefix, config.MUSTER_RETENTION_MS),
     pushedRequestsTopology(prefix),
     ...capabilities.map((name) => capabilityTopology(prefix, name)),
     ...agents.map(({ id }) => inboxTopology(prefix, id)),

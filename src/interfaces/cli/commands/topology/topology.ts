@@ -7,12 +7,10 @@ import type { Bus, Topology } from '../../../../base/bus/port.js';
 import {
   addressTopology,
   agentAddress,
-  capabilityReturns,
   capabilityTopology,
   feedTopology,
   inboxReturns,
   inboxTopology,
-  ingestTopology,
   ladderTopology,
 } from '../../../../base/bus/topology.js';
 import { RoleRequired } from '../../../../base/errors/http-errors.js';
@@ -45,9 +43,8 @@ export const topologyApply = setupStep(async (output, _words, options) => {
     const topologies = [
       ladderTopology(prefix),
       feedTopology(prefix),
-      ingestTopology(prefix, instance.config.MUSTER_RETENTION_MS),
       addressTopology(prefix),
-      ...capabilities.flatMap((one) => [capabilityTopology(prefix, one), capabilityReturns(prefix, one)]),
+      ...capabilities.map((one) => capabilityTopology(prefix, one)),
       ...agents.flatMap((id) => [inboxTopology(prefix, id), inboxReturns(prefix, id), agentAddress(prefix, id)]),
     ];
     const created = await missingQueues(bus, topologies);

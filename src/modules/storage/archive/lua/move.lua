@@ -3,6 +3,7 @@
 --
 -- ARGV[2]: JSON, a list of {root, token, commands}, optionally with
 --   seals: the digest of survey(). Unless the tree has changed since, this step marks it as archived
+--   leaving: the ids of the tasks that the commands delete
 --   opens: the marks to remove, after which the tree is in Redis again
 --   ends: true in the last step of either direction
 -- Reply, per step: 1 if it has run | 0
@@ -10,6 +11,7 @@
 -- @include core/ports/archive/marks
 -- @include common
 -- @include survey
+-- @lazy core/queue/timers/tombstones
 
 local steps_json = ARGV[2]
 local function run(step)
@@ -25,6 +27,10 @@ local function run(step)
     for _, each in ipairs(tree.runs) do
       if each[1] ~= root then mark(each[1]) end
     end
+  end
+  -- The archive may delete a task while its message is still queued.
+  for _, id in ipairs(step.leaving or {}) do
+    lazy.tombstones.add(id)
   end
   for _, command in ipairs(step.commands) do
     redis.call(unpack(command))

@@ -1,13 +1,12 @@
 // The stage of a walk that removes a tenant's task messages from RabbitMQ.
 
 import { causeCode } from '../../../../base/bus/amqp-errors.js';
-import { CLASSES, ingestQueue } from '../../../../base/bus/names.js';
+import { CLASSES } from '../../../../base/bus/names.js';
 import type { Delivery, IncomingMessage } from '../../../../base/bus/port.js';
 import { returnsOf } from '../../../../base/bus/returns.js';
 import {
   delayQueues,
   inboxQueue,
-  ingestTtlMs,
   lettersQueue,
   rescueQueue,
   resultQueue,
@@ -84,16 +83,13 @@ export async function visitQueues(visit: Visit, survey: Survey): Promise<Unreach
 
 /** Messages for managers have no tenant until a manager has processed them. waitForIngest() counts the others. */
 async function reportUnprocessed({ instance: { ports, config }, problem }: Visit): Promise<void> {
-  const prefix = config.MUSTER_PREFIX;
-  const ttlMs = ingestTtlMs((await ports.retention.policy()).tasksMs);
-  for (const queue of [resultQueue(prefix), ingestQueue(prefix, ttlMs)]) {
-    const { messages = 0 } = (await ports.bus.inspect(queue)) ?? {};
-    if (messages > 0)
-      problem({
-        what: `${messages} messages in ${queue} wait for a manager, and may belong to the tenant`,
-        next: 'Start a manager, and repeat this',
-      });
-  }
+  const queue = resultQueue(config.MUSTER_PREFIX);
+  const { messages = 0 } = (await ports.bus.inspect(queue)) ?? {};
+  if (messages > 0)
+    problem({
+      what: `${messages} messages in ${queue} wait for a manager, and may belong to the tenant`,
+      next: 'Start a manager, and repeat this',
+    });
 }
 
 /**

@@ -5,7 +5,7 @@
 
 import { sleep } from '../../../../base/time/clock.js';
 import { isFinal, type Task } from '../../../../core/tasks/contract.js';
-import { waitForIngest } from '../../../backlog/unstored.js';
+import { waitForIngest } from '../../../../core/tasks/unstored.js';
 import type { TenantHost } from '../ports.js';
 import { removeTenant } from '../remove.js';
 import { hasRelayedCompensations, visitTransactions, visitUndelivered } from './application.js';

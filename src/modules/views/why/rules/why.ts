@@ -76,6 +76,10 @@ function explainMissing({ id, open, whereabouts, refusal }: WhySnapshot): Explai
     const sentence = `Committed, and waiting in the outbox of the application. If that lasts, ${RELAY_ADVICE}`;
     return { reason: 'submission_unfinished', sentence, facts: {} };
   }
+  if (whereabouts === 'unread' && refusal === undefined) {
+    const sentence = `No task '${id}' is stored, but it may be among the published tasks that no manager has read; 'muster status' shows why`;
+    return { reason: 'unknown_id', sentence, facts: {} };
+  }
   if (whereabouts === 'undecided') {
     const sentence = `No task '${id}' is stored, but it may wait in an outbox whose relay is down: ${RELAY_ADVICE}`;
     return { reason: 'unknown_id', sentence, facts: {} };
