@@ -1,12 +1,17 @@
-// `npm run sim -- [--seeds N] [--from S] [--rewind] [--locks] [--workflows] [--seed S] [--story]`: runs any
-// number of simulations outside the tests.
+// `npm run sim -- [--seeds N] [--from S] [--rewind] [--locks] [--workflows] [--published] [--seed S] [--story]`:
+// runs any number of simulations outside the tests.
 import { parseArgs } from 'node:util';
 import { tell } from '../../src/interfaces/testing/simulation/failure-text.js';
 import { digestOf } from '../../src/interfaces/testing/simulation/history.js';
 import { shrink } from '../../src/interfaces/testing/simulation/shrink.js';
-import { type SimulationPlan, simulate } from '../../src/interfaces/testing/simulation/simulate.js';
+import {
+  type SimulationPlan,
+  type SimulationReport,
+  simulate,
+} from '../../src/interfaces/testing/simulation/simulate.js';
 import { lockPlan, type Seen } from './lockers.js';
 import { planOf } from './plan.js';
+import { type PublishedPlan, publishedPlan } from './publishers.js';
 import { type Travels, tripPlan } from './travellers.js';
 
 // As in the tests.
@@ -22,25 +27,40 @@ const { values } = parseArgs({
     locks: { type: 'boolean', default: false },
     /** All tasks are workflows. */
     workflows: { type: 'boolean', default: false },
+    /** Other programs publish all tasks. */
+    published: { type: 'boolean', default: false },
   },
 });
 const say = (text: string): void => void process.stdout.write(`${text}\n`);
 const seen: Seen = { held: 0, refused: 0, collisions: [] };
 const travels: Travels = { ran: 0, ended: 0, wrong: seen.collisions };
 function plan(seed: number): SimulationPlan {
+  if (values.published) return publishedPlan(seed);
   if (values.workflows) return tripPlan(seed, travels);
   return values.locks ? lockPlan(seed, seen, values.rewind) : planOf(seed, { rewind: values.rewind });
 }
-const options = (['rewind', 'locks', 'workflows'] as const).map((name) => (values[name] ? ` --${name}` : '')).join('');
+const options = (['rewind', 'locks', 'workflows', 'published'] as const)
+  .map((name) => (values[name] ? ` --${name}` : ''))
+  .join('');
 const again = (seed: number): string => `npm run sim -- --seed ${seed}${options} --story`;
 const rejections: unknown[] = [];
 process.on('unhandledRejection', (error) => rejections.push(error));
 
+/** Also applies the plan's own checks. */
+async function simulateAndCheck(
+  drawn: SimulationPlan & Partial<Pick<PublishedPlan, 'check'>>,
+): Promise<SimulationReport> {
+  const report = await simulate(drawn);
+  return { ...report, violations: [...report.violations, ...(drawn.check?.(report.history) ?? [])] };
+}
+
 async function tellOne(seed: number): Promise<number> {
   const drawn = plan(seed);
-  const report = await simulate(drawn);
+  const report = await simulateAndCheck(drawn);
   const failed = report.violations.length > 0;
-  const { plan: told, report: of, tries } = failed ? await shrink(drawn) : { plan: drawn, report, tries: 1 };
+  // shrink() does not know the checks of a plan.
+  const shrinks = failed && !values.published;
+  const { plan: told, report: of, tries } = shrinks ? await shrink(drawn) : { plan: drawn, report, tries: 1 };
   for (const collision of seen.collisions) say(collision);
   say(failed || values.story ? tell(told, of, again(seed)) : `Seed ${seed} keeps every promise.`);
   say(`${failed ? `Shrunk in ${tries} simulations. ` : ''}History ${digestOf(report.history).slice(0, 16)}.`);
@@ -53,7 +73,7 @@ async function runMany(from: number, count: number): Promise<number> {
   let virtualMs = 0;
   let toldAt = began;
   for (let seed = from; seed < from + count; seed++) {
-    const report = await simulate(plan(seed));
+    const report = await simulateAndCheck(plan(seed));
     virtualMs += report.tookMs;
     for (const collision of seen.collisions.splice(0)) {
       if (failed.at(-1) !== seed) failed.push(seed);
