@@ -59,6 +59,8 @@ const REFUSED_MS = 60_000;
 interface Published {
   readonly death: TaskDeath;
   readonly letter: DeadLetter | undefined;
+  /** The task was not dead when it was read. After a rewind, it may die again under the same number, so this is not recorded. */
+  readonly isStale: boolean;
 }
 
 /** Runs on every manager. The store reserves each dead task for one manager at a time. */
@@ -115,7 +117,9 @@ export class DeadLetterPublisher {
       const error = `Task '${id}' is dead, but this manager cannot publish its dead letter: ${errorRecord(result.reason).message}`;
       emitter.emit('loop.failed', { loop: LOOP, error });
     });
-    await this.#record(results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : [])));
+    await this.#record(
+      results.flatMap((result) => (result.status === 'fulfilled' && !result.value.isStale ? [result.value] : [])),
+    );
     return failed === undefined && deaths.length === BATCH;
   }
 
@@ -171,16 +175,17 @@ export class DeadLetterPublisher {
       const reading = some.map((death) => this.#read(death));
       for (const [i, read] of reading.entries()) {
         const result = read.then(async (dead) => {
+          if (dead === 'stale') return { death: some[i]!, letter: undefined, isStale: true };
           const letter = dead && (await this.#publish(dead));
           if (dead !== undefined) await this.#announce(dead.task);
-          return { death: some[i]!, letter };
+          return { death: some[i]!, letter, isStale: false };
         });
         // Prevents an unhandled rejection. The caller handles failures after all publishes have settled.
         result.catch(() => undefined);
         results.push(result);
       }
       for (const read of await Promise.allSettled(reading))
-        if (read.status === 'fulfilled') bytes += read.value?.body.length ?? 0;
+        if (read.status === 'fulfilled' && read.value !== 'stale') bytes += read.value?.body.length ?? 0;
       if (bytes < MAX_BYTES) continue;
       await Promise.allSettled(results);
       bytes = 0;
@@ -188,13 +193,14 @@ export class DeadLetterPublisher {
     return Promise.allSettled(results);
   }
 
-  /** Reads the contents of the dead letter. Resolves to undefined if the task has since been redriven or died again. */
-  async #read({ id, death }: TaskDeath): Promise<DeadTask | undefined> {
+  /** Reads the contents of the dead letter. 'stale': the task is no longer dead. undefined: it is gone, or has died again. */
+  async #read({ id, death }: TaskDeath): Promise<DeadTask | 'stale' | undefined> {
     const { tasks, versionOf } = this.#deps;
     // Parsed parameters can take twenty times the memory of the body, which has them too.
     const found = tasks.find(id).then((whole) => whole && { ...whole, parameters: undefined });
     const [task, body, history] = await Promise.all([found, tasks.body(id), tasks.history(id)]);
-    if (task === undefined || body === undefined || task.status !== 'dead' || task.deaths !== death) return undefined;
+    if (task !== undefined && task.status !== 'dead') return 'stale';
+    if (task === undefined || body === undefined || task.deaths !== death) return undefined;
     return { task, body, history, death, version: task.agent === undefined ? undefined : versionOf(task.agent) };
   }
 
