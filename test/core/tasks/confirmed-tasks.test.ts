@@ -97,6 +97,16 @@ describe('a message that outlives the record of its task', () => {
     );
   });
 
+  it('does not run in place of a later task with its idempotency key', async () => {
+    const { id } = await w.client.submit('work', 'cancelled', { idempotencyKey: 'k' });
+    await w.client.cancel(id);
+    await untilDeleted(id);
+    await w.client.submit('work', 'later', { idempotencyKey: 'k' });
+    await w.join('ann', work(), { concurrency: 1 });
+    await w.client.result(id);
+    expect(ran).toEqual(['later']);
+  });
+
   it('is dropped if release 0.7 has listed it as spare', async () => {
     await w.redis.zadd('muster:waiters:#spare', 1, 'old 2');
     await publish(

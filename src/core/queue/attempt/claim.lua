@@ -11,6 +11,7 @@
 --   nonce: identifies the request of a bus-only agent that waits for this decision
 --   fingerprint: identifies a published message
 --   queue: '<capability>.p<class>' if the message comes from a task queue
+--   trace: the trace context in a message of Muster
 -- Reply, per claim:
 --   a grant, in the format of start.lua
 --   {"traced", a grant, the task's trace}: instead, for a claim with a fingerprint
@@ -24,6 +25,7 @@
 -- @include core/queue/graph/cancellation/cancel-gate
 -- @include core/queue/deliver/old-messages
 -- @include start
+-- @lazy core/queue/timers/tombstones
 
 -- Allowance for clock skew with the broker that delays messages: a retry may start this much early.
 local EARLY_MS = 50
@@ -101,6 +103,12 @@ local function is_spare(id, task, attempt, deaths)
   return redis.call('ZREM', KEY.spare, lazy.spare_entry(id, attempt, deaths)) == 1
 end
 
+-- Whether a message is of a deleted task whose id was used again. It has that task's input.
+local function is_of_deleted_task(id, task, trace, queue)
+  if trace == '' or trace == task.traceparent then return false end
+  return lazy.tombstones.has(id, string.match(queue, '^[^.]+') or task.capability)
+end
+
 -- By queue: a time up to which its messages have been delivered. A relay infers lost messages from it (due.lua).
 local delivered = {}
 local DELIVERED_MS = 3600000
@@ -133,7 +141,7 @@ end
 -- Whether an instance takes no new tasks.
 -- @hook is_draining(instance)
 
-local function claim(id, holder, redelivered, deaths, attempt, copy, class, nonce, fingerprint, queue)
+local function claim(id, holder, redelivered, deaths, attempt, copy, class, nonce, fingerprint, queue, trace)
   local task = read_task(id)
   -- A handoff changes the body, so that the published message no longer describes the task.
   if task.state and fingerprint ~= '' and (task.fingerprint ~= fingerprint or task.handed_over) then
@@ -145,6 +153,7 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, nonc
   -- The task was redriven or moved since, possibly with another payload, capability or agent.
   if deaths ~= '' and tonumber(deaths) ~= (tonumber(task.deaths) or 0) then return { 'obsolete', task.state } end
   if has_old_priority(id, task, class) then return { 'obsolete', task.state } end
+  if is_of_deleted_task(id, task, trace, queue) then return { 'obsolete', task.state } end
   is_delivered[task] = true
   local is_own = task.state == 'running' and task.holder == holder
   if not task.finished_at and not is_own and policies.is_draining(holder) then return { 'draining' } end
@@ -189,8 +198,8 @@ end
 
 local answers = {}
 write_after(function()
-  for i = 4, #ARGV, 10 do
-    answers[#answers + 1] = claim(unpack(ARGV, i, i + 9))
+  for i = 4, #ARGV, 11 do
+    answers[#answers + 1] = claim(unpack(ARGV, i, i + 10))
   end
   write_deliveries()
   policies.admit(BUDGET, ready)

@@ -140,6 +140,7 @@ export async function claimTask(
         priority,
         nonce: claimer.nonce,
         fingerprint: task.fingerprint,
+        traceparent: task.fingerprint === undefined && task.isUntraced !== true ? traceparent : undefined,
         queue: sharedQueueOf(deps.config.MUSTER_PREFIX, delivery.message.queue),
       });
       if (answer.ready !== undefined) deps.taskCommands.release(answer.ready);

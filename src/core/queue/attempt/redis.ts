@@ -38,7 +38,7 @@ export function redisAttempts({ redis, execute }: TaskConnection) {
     for (const claim of items) {
       const { id, holder, redelivered, deaths = '', attempt = '', copy = '', priority = '' } = claim;
       args.push(id, holder, redelivered ? 1 : 0, deaths, attempt, copy, priority);
-      args.push(claim.nonce ?? '', claim.fingerprint ?? '', claim.queue ?? '');
+      args.push(claim.nonce ?? '', claim.fingerprint ?? '', claim.queue ?? '', claim.traceparent ?? '');
     }
     const replies = (await execute(scripts.claim, args)) as Reply[];
     return replies.map((reply, i) => claimAnswer(items[i]!.id, reply));

@@ -48,6 +48,8 @@ export interface ClaimRequest {
   readonly fingerprint?: string | undefined;
   /** '<capability>.p<class>' if the message comes from a task queue, whose progress the store then records. */
   readonly queue?: string | undefined;
+  /** The trace in a message of Muster, which tells its task from a later one with the same id. */
+  readonly traceparent?: string | undefined;
 }
 
 export interface TargetChanges {

@@ -61,9 +61,11 @@ function tombstones.add(id)
   if task.fingerprint then add(COPIES, id, now) end
 end
 
+function tombstones.has(id, place) return redis.call('ZSCORE', KEY.tombstones(place), entry_of(id)) end
+
 -- Whether a message belongs to a task that has ended and left Redis. `options`: see submission-codec.lua.
 function tombstones.covers(id, capability, options)
-  local score = redis.call('ZSCORE', KEY.tombstones(options.is_new_copy and COPIES or capability), entry_of(id))
+  local score = tombstones.has(id, options.is_new_copy and COPIES or capability)
   -- A message that joined its waitlist later is a new publication.
   if score then return (tonumber(options.waitlisted_at) or 0) < tonumber(score) % UNTIL_EMPTY end
   -- Release 0.7 listed some obsolete messages instead, in a key that expires.
