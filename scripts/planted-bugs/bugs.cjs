@@ -176,7 +176,7 @@ module.exports = {
   Messages: {
     effect: 'An event that fails on its last attempt is dropped without a dead letter',
     file: 'src/core/messaging/subscriptions/held-event.ts',
-    correct: 'await ports.bus.publish(deadEventMessage(deps, message, about));',
+    correct: 'await ports.bus.publish(deadEventMessage(deps, withoutRank(message), about));',
     faulty: '',
     test: 'promises/messages/messages.live.test.ts',
     title: 'the events that always fail are dead letters',

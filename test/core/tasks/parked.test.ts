@@ -19,8 +19,7 @@ it('declares a queue once for all tasks that are parked for it', async () => {
   const parked = new ParkedTasks({ ...ports, prefix: PREFIX, emitter, isOffered: () => true, isLazy: () => false });
   const deliveries = await Promise.all(Array.from({ length: 50 }, () => bus.get(unroutedQueue(PREFIX))));
   await Promise.all(deliveries.map((delivery) => parked.take(delivery!)));
-  // The capability's queues, and the bindings that route retries back to them.
-  expect(declare).toHaveBeenCalledTimes(2);
+  expect(declare).toHaveBeenCalledTimes(1);
   expect(await bus.inspect(taskQueue(PREFIX, 'build', 2))).toMatchObject({ messages: 50 });
   parked.stop();
   await ports.close();

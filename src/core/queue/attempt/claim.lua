@@ -112,7 +112,7 @@ end
 -- By queue: a time up to which its messages have been delivered. A relay infers lost messages from it (due.lua).
 local delivered = {}
 local DELIVERED_MS = 3600000
--- A manager stores a published task at most this late: an hour in the ingest queue, and five minutes of retries.
+-- A manager rarely stores a published task later than this. If it does, a relay may publish a needless duplicate.
 local MAX_INGEST_LAG_MS = 3900000
 
 local function advance(mark, at) delivered[mark] = math.max(delivered[mark] or 0, at) end

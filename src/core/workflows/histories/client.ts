@@ -3,6 +3,7 @@
 import { exponentialMs } from '../../../base/async/backoff.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { Forbidden } from '../../../base/errors/http-errors.js';
+import { MusterError } from '../../../base/errors/muster-error.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { MAX_PARTICIPANTS, name as nameSchema, taskId } from '../../../base/names.js';
 import { listTenant } from '../../../base/paging.js';
@@ -34,14 +35,7 @@ import {
   type WorkflowState,
   type WorkflowStep,
 } from './contract.js';
-import {
-  WorkflowEnded,
-  WorkflowExists,
-  WorkflowFull,
-  WorkflowNotFound,
-  WorkflowNotStarted,
-  WorkflowStateChanged,
-} from './errors.js';
+import { WorkflowEnded, WorkflowExists, WorkflowFull, WorkflowNotFound, WorkflowStateChanged } from './errors.js';
 import { type Forker, fork } from './fork.js';
 import type { Entry } from './history.js';
 import { type Interrupted, whichInterrupted } from './interrupted.js';
@@ -494,9 +488,10 @@ export class Workflows {
     if (found !== undefined) return found;
     await this.#requireOwnTask(id);
     const task = await ports.tasks.find(id);
-    throw task !== undefined && !isFinal(task.status) && task.attempt <= 1
-      ? WorkflowNotStarted(id)
-      : WorkflowNotFound(id);
+    const mayYetStart =
+      task !== undefined && !isFinal(task.status) && (task.attempt === 0 || task.status === 'running');
+    const { code, status, message } = WorkflowNotFound(id);
+    throw new MusterError(code, { status, retryable: mayYetStart }, message);
   }
 
   async #write(id: string, change: Change): Promise<StoredWorkflow> {

@@ -7,12 +7,6 @@ export const WorkflowNotFound = defineError(
   (id: string) =>
     `Workflow '${id}' was not found. Its task has not started yet (see 'muster task why ${id}'), the task is not a workflow, or its retention period has ended. Run 'muster workflow list' to list workflows.`,
 );
-export const WorkflowNotStarted = defineError(
-  WorkflowNotFound.code,
-  { ...WorkflowNotFound.traits, retryable: true },
-  (id: string) =>
-    `Workflow '${id}' was not found. Its task has not started yet (see 'muster task why ${id}'), or is not a workflow.`,
-);
 export const WorkflowExists = defineError(
   'WORKFLOW_EXISTS',
   { status: 409, retryable: false },

@@ -56,7 +56,7 @@ export async function purge(
     await sleep(clock, waitMs);
   }
   if (!dryRun) {
-    await requireIngested(instance, 'nothing was deleted: their copies may hold purged inputs');
+    await requireIngested(instance, 'nothing was deleted: they may include work to purge');
     await markIngested(instance, await schedules.now());
   }
   for await (const step of steps(instance, { before, dryRun, drained: await drainedCapabilities(instance) })) {
