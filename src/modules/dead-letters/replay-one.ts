@@ -281,6 +281,9 @@ async function storeAgain(
     case 'accepted':
     case 'stored':
       return { outcome: 'done', task: id };
+    // A replay names no queued message, so the store gives neither of the first two answers.
+    case 'ended':
+    case 'early':
     case 'duplicate':
     case 'known':
       return refused('SUPERSEDED', `task '${id}' has already been resubmitted, so there is nothing to replay`, true);
@@ -303,9 +306,6 @@ async function storePublished(
     { id, task, stated: task, kind: 'replayed', reply: reply && JSON.stringify(reply) },
     { ...origin, isAccepted: true },
   );
-  // Only a task that is stored from a queued message gets these answers.
-  if (adopted.outcome === 'ended' || adopted.outcome === 'early')
-    throw new Error(`The replay of '${id}' was ${adopted.outcome}`);
   if (adopted.outcome === 'stored' && adopted.ready !== undefined) taskCommands.release([adopted.ready]);
   return adopted.outcome;
 }

@@ -44,7 +44,7 @@ it('an agent stores the tasks of a burst, and runs each once', async () => {
   await world.advance(HEAD_START_MS + 1000);
   expect(ran.toSorted((a, b) => a - b)).toEqual(Array.from({ length: BURST }, (_, n) => n));
   expect(await world.until(world.client.tasks({ states: ['completed'] }))).toHaveLength(BURST);
-  expect(await ports().bus.inspect('muster.ingest')).toMatchObject({ messages: 0 });
+  expect(await ports().bus.inspect('muster.published')).toMatchObject({ messages: 0 });
 });
 
 it('tasks that are published one by one are stored immediately', async () => {

@@ -3,6 +3,7 @@
 import type { Client } from '../../../src/app/client/client.js';
 import { INGEST_PREFETCH } from '../../../src/base/bus/topology.js';
 import { capability } from '../../../src/index.js';
+import { muster } from '../../interfaces/cli/terminal.js';
 import { DeployedWorld } from '../../support/deployed-world.js';
 import { eventually } from '../../support/eventually.js';
 
@@ -80,4 +81,22 @@ it('tasks that are published before their queue exists stay ahead of later ones'
   await publish({ id: 'last', capability: 'work', parameters: count, order_key: 'k' });
   await world.join('ann', [work, capability('new').handle((n) => void ran.push(n as number))]);
   expect(await untilRun(count + 1)).toEqual(numbers(count + 1));
+});
+
+it('status names the ordered tasks that wait for a manager', async () => {
+  await world.admin.stopManagers();
+  await world.join('ann', [work]);
+  for (const n of numbers(3)) await publish({ id: `t${n}`, capability: 'work', parameters: n, order_key: 'k' });
+  await eventually(
+    async () => JSON.stringify(await muster(['status'], world.logins.as('operator'))),
+    (text) => text.includes('At least 3 published tasks with an order key or a unique key are waiting for a manager'),
+  );
+  await startManager();
+  expect(await untilRun(3)).toEqual(numbers(3));
+});
+
+it('a login that may not inspect the queues finds a task behind a burst, and no unknown one', async () => {
+  await publishBehindBurst(0);
+  await publish({ id: 'late', capability: 'idle' });
+  expect([(await app.task('late'))?.id, await app.task('unknown')]).toEqual(['late', undefined]);
 });

@@ -12,13 +12,17 @@
 
 local change = ARGV[4]
 if change == 'add' then
-  lazy.tombstones.add_unstored(ARGV[5], ARGV[6])
+  local id, capability = ARGV[5], ARGV[6]
+  lazy.tombstones.add_unstored(id, capability)
 elseif change == 'copies' then
-  lazy.tombstones.clear_copies(tonumber(ARGV[5]))
+  local valid_until = tonumber(ARGV[5])
+  lazy.tombstones.clear_copies(valid_until)
   return lazy.tombstones.due(now - RETENTION)
 else
+  local at = tonumber(ARGV[5])
   for i = 6, #ARGV, 2 do
-    lazy.tombstones.clear(ARGV[i], tonumber(ARGV[5]), ARGV[i + 1])
+    local capability, busy = ARGV[i], ARGV[i + 1]
+    lazy.tombstones.clear(capability, at, busy)
   end
 end
 return {}
