@@ -221,12 +221,13 @@ async function compareEnd(live: LiveTasks, embedded: EmbeddedTasks): Promise<str
   // An alias that was checked before its task was deleted remains until its next check.
   await compareStep(live, embedded, { pass: 60_000 }, model);
   await both({ do: 'expire', limit: 100 });
-  // These expire by a TTL, which the manual clock does not move: the reservation of a task that was never submitted, the
-  // mark of a bus-only agent, and the entries of spare messages.
+  // These expire by a TTL, which the manual clock does not move: the reservation of a task that was never submitted, and
+  // the mark of a bus-only agent.
   const { keys, redis } = live;
-  const expiring = [keys.kept(''), keys.busOnly(''), keys.spare];
-  // A manager's sweep deletes the marks of a cancelled tree, and no manager runs here.
+  const expiring = [keys.kept(''), keys.busOnly('')];
+  // A manager's sweep deletes tombstones and the marks of a cancelled tree, and no manager runs here.
   const swept = [keys.sweeps, ...(await redis.zrange(keys.sweeps, 0, '-1')).map((root) => keys.cancelled(root))];
+  swept.push(keys.drained, ...(await redis.hkeys(keys.drained)).map(keys.tombstones));
   const left = [];
   for (const key of (await live.storedKeys()).filter((each) => !swept.includes(each)))
     if (!expiring.some((start) => key.startsWith(start)) || (await redis.pttl(key)) < 0) left.push(key);

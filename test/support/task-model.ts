@@ -94,7 +94,6 @@ async function readModel({ clock, schedules, store }: LiveTasks, data: StoredDat
     burying: scores(keys.burying),
     retention: scores(keys.retention),
     windows: scores(keys.windows),
-    spare: scores(keys.spare),
     sweeps: scores(keys.sweeps),
     leftovers: Object.keys(data.hash(keys.leftovers)),
     limits: new Set(data.members(keys.limits)),

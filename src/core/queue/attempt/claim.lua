@@ -18,14 +18,13 @@
 --   {"traced", a grant, the task's trace}: instead, for a claim with a fingerprint
 --   {"held", instance that runs it, 1 if that instance is claiming with a second copy of the message | 2 if this is its
 --     first request for a task that was assigned to it | 0}
---   {"obsolete", state | "picked" | "unfit" | "listed"}: the message is stale, or the task has moved to a list
+--   {"obsolete", state | "unfit" | "listed"}: the message is stale, or the task has moved to a list
 --   {"draining"}: the agent takes no new tasks, so the message must go to another
 --   {"unknown"}: also if the task does not have the fingerprint
 --   {"released", one of the above, {tasks that are now ready, because the batch made room}}: only the last claim
 
 -- @include core/queue/task/prelude
 -- @include core/queue/graph/cancellation/cancel-gate
--- @include core/queue/deliver/old-messages
 -- @include start
 -- @include unasked
 -- @lazy core/queue/timers/tombstones
@@ -104,12 +103,6 @@ local function has_old_priority(id, task, class)
   return differ(class, current or '')
 end
 
--- Whether this is the message of an attempt that was picked ahead of it (pick.lua). Forgets that message.
-local function is_spare(id, task, attempt, deaths)
-  if attempt == '' or task.state and tonumber(attempt) > (tonumber(task.attempt) or 0) then return false end
-  return redis.call('ZREM', KEY.spare, lazy.spare_entry(id, attempt, deaths)) == 1
-end
-
 -- Whether a message is of a deleted task whose id was used again. It has that task's input.
 local function is_of_deleted_task(id, task, trace, queue)
   if trace == '' or trace == task.traceparent then return false end
@@ -151,7 +144,6 @@ local function claim(id, holder, redelivered, deaths, attempt, copy, class, nonc
   if task.state and fingerprint ~= '' and (task.fingerprint ~= fingerprint or task.handed_over) then
     return { 'unknown' }
   end
-  if is_spare(id, task, attempt, deaths) then return { 'obsolete', 'picked' } end
   if not task.state then return { 'unknown' } end
   local is_shelved = queue == '@'
   if queue ~= '' and not is_shelved then record_delivery(queue, task, copy) end

@@ -85,7 +85,7 @@ local with_tombstones = {}
 local function has_tombstones(submission)
   local capability = submission.task.capability
   with_tombstones[capability] = with_tombstones[capability]
-    or redis.call('EXISTS', KEY.tombstones(capability), KEY.spare)
+    or redis.call('EXISTS', KEY.tombstones(capability), KEY.oldTombstones)
   return with_tombstones[capability] > 0 or submission.options.is_new_copy
 end
 

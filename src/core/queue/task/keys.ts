@@ -74,9 +74,9 @@ export const taskKeys = {
     'waiters:#routes',
     'zset; name of a pick list -> ms when a manager serves it; the lists with entries, except those of agents that pick',
   ),
-  spare: key(
+  oldTombstones: key(
     'waiters:#spare',
-    'zset; "<task id> <attempt>", then " <deaths>" after a move -> ms when its message became obsolete, as the attempt started ahead of it or a backlog was repaired; until an agent drops that message, or for 30 days',
+    'zset; "<task id> <attempt>", then " <deaths>" after a move -> ms when its message became obsolete; written up to release 0.7, and expires after 30 days',
   ),
   tombstones: key(
     (place: string) => `waiters:#tombstones:${place}`,

@@ -69,7 +69,7 @@ function tombstones.covers(id, capability, options)
   -- A message that joined its waitlist later is a new publication.
   if score then return (tonumber(options.waitlisted_at) or 0) < tonumber(score) % UNTIL_EMPTY end
   -- Release 0.7 listed some obsolete messages instead, in a key that expires.
-  return not options.is_new_copy and redis.call('ZSCORE', KEY.spare, id .. ' ' .. options.message) and true
+  return not options.is_new_copy and redis.call('ZSCORE', KEY.oldTombstones, id .. ' ' .. options.message) and true
 end
 
 -- The managers have caught up with the ingest queue. Until `valid_until`, a copy counts as a new publication.

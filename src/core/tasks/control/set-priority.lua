@@ -9,7 +9,6 @@
 --   {"unknown"}
 
 -- @include core/queue/task/prelude
--- @include core/queue/deliver/old-messages
 
 local id, class = unpack(ARGV, 4, 5)
 local key, task = KEY.task(id), read_task(id)
