@@ -281,6 +281,9 @@ async function storeAgain(
     case 'accepted':
     case 'stored':
       return { outcome: 'done', task: id };
+    // A replay names no queued message, so the store gives neither of the first two answers.
+    case 'ended':
+    case 'early':
     case 'duplicate':
     case 'known':
       return refused('SUPERSEDED', `task '${id}' has already been resubmitted, so there is nothing to replay`, true);

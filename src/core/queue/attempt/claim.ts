@@ -83,7 +83,7 @@ export async function readTask(
   }
   while (!delivery.lost) {
     try {
-      return (await deps.arrivalOrder.inOrder(task.id, task.message, () => storeDelivery(deps, task, delivery)))?.task;
+      return (await storeDelivery(deps, task, delivery))?.task;
     } catch (error) {
       if (!(await waitToRetry(deps, error, delivery, claimer))) break;
     }
@@ -140,6 +140,7 @@ export async function claimTask(
         priority,
         nonce: claimer.nonce,
         fingerprint: task.fingerprint,
+        traceparent: task.fingerprint === undefined && task.isUntraced !== true ? traceparent : undefined,
         queue: sharedQueueOf(deps.config.MUSTER_PREFIX, delivery.message.queue),
         shelves: claimer.shelves,
       });
@@ -185,7 +186,7 @@ export async function claimTask(
             await leaveToOthers(deps, id, delivery);
             return undefined;
           }
-          // No manager has stored this published message, or Redis has lost the task or deleted it after its retention.
+          // No manager has stored this published message, or Redis has lost or deleted the task. Storing it tells which.
           storesFirst = true;
         }
       }
