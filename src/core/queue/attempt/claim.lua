@@ -12,21 +12,22 @@
 --   fingerprint: identifies a published message
 --   queue: '<capability>.p<class>' if the message comes from a task queue | '@': the agent has no slot for the task of
 --     an inbox message, so the task moves to its list
+--   trace: the trace context in a message of Muster
 -- Reply, per claim:
 --   a grant, in the format of start.lua
 --   {"traced", a grant, the task's trace}: instead, for a claim with a fingerprint
 --   {"held", instance that runs it, 1 if that instance is claiming with a second copy of the message | 2 if this is its
 --     first request for a task that was assigned to it | 0}
---   {"obsolete", state | "picked" | "unfit" | "listed"}: the message is stale, or the task has moved to a list
+--   {"obsolete", state | "unfit" | "listed"}: the message is stale, or the task has moved to a list
 --   {"draining"}: the agent takes no new tasks, so the message must go to another
 --   {"unknown"}: also if the task does not have the fingerprint
 --   {"released", one of the above, {tasks that are now ready, because the batch made room}}: only the last claim
 
 -- @include core/queue/task/prelude
 -- @include core/queue/graph/cancellation/cancel-gate
--- @include core/queue/deliver/old-messages
 -- @include start
 -- @include unasked
+-- @lazy core/queue/timers/tombstones
 
 -- After a bus-only agent starts a task, all tasks of that capability go through queues for this long. The agent would
 -- otherwise receive none.
@@ -102,16 +103,16 @@ local function has_old_priority(id, task, class)
   return differ(class, current or '')
 end
 
--- Whether this is the message of an attempt that was picked ahead of it (pick.lua). Forgets that message.
-local function is_spare(id, task, attempt, deaths)
-  if attempt == '' or task.state and tonumber(attempt) > (tonumber(task.attempt) or 0) then return false end
-  return redis.call('ZREM', KEY.spare, lazy.spare_entry(id, attempt, deaths)) == 1
+-- Whether a message is of a deleted task whose id was used again. It has that task's input.
+local function is_of_deleted_task(id, task, trace, queue)
+  if trace == '' or trace == task.traceparent then return false end
+  return lazy.tombstones.has(id, string.match(queue, '^([^.]+)%.p') or task.capability)
 end
 
 -- By queue: a time up to which its messages have been delivered. A relay infers lost messages from it (due.lua).
 local delivered = {}
 local DELIVERED_MS = 3600000
--- A manager stores a published task at most this late: an hour in the ingest queue, and five minutes of retries.
+-- A manager rarely stores a published task later than this. If it does, a relay may publish a needless duplicate.
 local MAX_INGEST_LAG_MS = 3900000
 
 local function advance(mark, at) delivered[mark] = math.max(delivered[mark] or 0, at) end
@@ -137,19 +138,19 @@ local function write_deliveries()
   end
 end
 
-local function claim(id, holder, redelivered, deaths, attempt, copy, class, nonce, fingerprint, queue)
+local function claim(id, holder, redelivered, deaths, attempt, copy, class, nonce, fingerprint, queue, trace)
   local task = read_task(id)
   -- A handoff changes the body, so that the published message no longer describes the task.
   if task.state and fingerprint ~= '' and (task.fingerprint ~= fingerprint or task.handed_over) then
     return { 'unknown' }
   end
-  if is_spare(id, task, attempt, deaths) then return { 'obsolete', 'picked' } end
   if not task.state then return { 'unknown' } end
   local is_shelved = queue == '@'
   if queue ~= '' and not is_shelved then record_delivery(queue, task, copy) end
   -- The task was redriven or moved since, possibly with another payload, capability or agent.
   if deaths ~= '' and tonumber(deaths) ~= (tonumber(task.deaths) or 0) then return { 'obsolete', task.state } end
   if has_old_priority(id, task, class) then return { 'obsolete', task.state } end
+  if is_of_deleted_task(id, task, trace, queue) then return { 'obsolete', task.state } end
   is_delivered[task] = true
   local is_own = task.state == 'running' and task.holder == holder
   local may_start = not task.finished_at and not is_own and not is_shelved
@@ -193,8 +194,8 @@ end
 
 local answers = {}
 write_after(function()
-  for i = 4, #ARGV, 10 do
-    answers[#answers + 1] = claim(unpack(ARGV, i, i + 9))
+  for i = 4, #ARGV, 11 do
+    answers[#answers + 1] = claim(unpack(ARGV, i, i + 10))
   end
   write_deliveries()
   policies.admit(BUDGET, ready)

@@ -74,9 +74,21 @@ export const taskKeys = {
     'waiters:#routes',
     'zset; name of a pick list -> ms when a manager serves it; the lists with entries, except those of agents that pick',
   ),
-  spare: key(
+  oldTombstones: key(
     'waiters:#spare',
-    'zset; "<task id> <attempt>", then " <deaths>" after a move -> ms when its message became obsolete, as the attempt started ahead of it or a backlog was repaired; until an agent drops that message, or for 30 days',
+    'zset; "<task id> <attempt>", then " <deaths>" after a move -> ms when its message became obsolete; written up to release 0.7, and expires after 30 days',
+  ),
+  tombstones: key(
+    (place: string) => `waiters:#tombstones:${place}`,
+    'zset per capability, and #copies for the ingest queue; digest of the id of a deleted task -> ms from which an empty queue proves that it has no message; until then',
+  ),
+  drained: key(
+    'waiters:#drained',
+    'hash; capability or #copies -> ms when its queues were last empty, or 0; while it has tombstones, and for one retention period',
+  ),
+  outOfTurn: key(
+    'waiters:#out-of-turn',
+    'zset; id of a published task that waits for a manager to store it in order -> ms when an agent last deferred it; 10 s',
   ),
   expiring: key(
     'waiters:#expiring',
@@ -199,7 +211,9 @@ export const taskKeys = {
 
 /** The kernel's fields of a task. core/policies/keys.ts adds those of the policies. Its parameters are stored in its body, its output and error in its outcome. */
 export const queueFields = {
-  state: usual(text('s', 'blocked, scheduled, limited, ready, running, suspended, retrying, completed, dead or cancelled')),
+  state: usual(
+    text('s', 'blocked, scheduled, limited, ready, running, suspended, retrying, completed, dead or cancelled'),
+  ),
   capability: usual(text('c', 'capability required to run it')),
   moved_from: text('c0', 'its capability before each move, separated by spaces'),
   priority: usual(number('p', 'its class, 0 to 3')),
@@ -235,10 +249,9 @@ export const queueFields = {
   expects_children: flag('ec', '1: a caller has named it as a parent before its first attempt'),
   detached_ancestor: text('da', 'nearest detached task above it'),
   untrusted: json('ut', 'JSON of its mark, if it is untrusted: the source, and the tasks that passed the mark on'),
-  defaults: usual(number(
-    'df',
-    '1 from its first attempt on. 0, or absent after that attempt: it began without the safe rules',
-  )),
+  defaults: usual(
+    number('df', '1 from its first attempt on. 0, or absent after that attempt: it began without the safe rules'),
+  ),
   digest: usual(text('dg', 'digest of the submission, to detect a repeat; standalone tasks only')),
   withheld_by: text('wh', 'for a ready task without a message: what it waits for, such as a pause or a breaker'),
   listed_in: usual(text('pl', 'the pick list in which it waits, instead of having a message')),
@@ -288,6 +301,7 @@ export const queueFields = {
   risk: number('ri', 'for a task that needs approval: its risk, 0 to 1'),
   handoffs: number('hn', 'number of handoff requests'),
   handed_over: number('ho', 'number of completed handoffs'),
+  handed_from: text('hf', 'its capability before each handoff, separated by spaces'),
   asks: text('hq', 'number of the last handoff that requires acceptance, and the token of the requesting attempt'),
   due_at: time('du', 'ms when its latest retry is or was due'),
   emitted: flag('em', '1: an attempt has stored chunks'),

@@ -3,6 +3,7 @@
 import { exponentialMs } from '../../../base/async/backoff.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { Forbidden } from '../../../base/errors/http-errors.js';
+import { MusterError } from '../../../base/errors/muster-error.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { MAX_PARTICIPANTS, name as nameSchema, taskId } from '../../../base/names.js';
 import { listTenant } from '../../../base/paging.js';
@@ -21,6 +22,7 @@ import { type Owned, ownedBy, requireOwn, storedName } from '../../queue/submit/
 import type { TaskCursor } from '../../queue/task/lookup.js';
 import { strictest, type Untrusted } from '../../queue/task/untrusted/contract.js';
 import type { SubmitOptions, TaskHandle } from '../../tasks/client.js';
+import { isFinal } from '../../tasks/contract.js';
 import {
   conversationKey,
   entryNumber,
@@ -481,9 +483,15 @@ export class Workflows {
   }
 
   async #find(id: string): Promise<StoredWorkflow> {
-    const found = await this.#findOwn(id);
-    if (found === undefined) throw WorkflowNotFound(id);
-    return found;
+    const { pendingTasks, ports } = this.#instance;
+    const found = await pendingTasks.orRelayed(id, () => this.#findOwn(id));
+    if (found !== undefined) return found;
+    await this.#requireOwnTask(id);
+    const task = await ports.tasks.find(id);
+    const mayYetStart =
+      task !== undefined && !isFinal(task.status) && (task.attempt === 0 || task.status === 'running');
+    const { code, status, message } = WorkflowNotFound(id);
+    throw new MusterError(code, { status, retryable: mayYetStart }, message);
   }
 
   async #write(id: string, change: Change): Promise<StoredWorkflow> {
