@@ -14,7 +14,7 @@ local TIE = 1 / 64
 
 -- By list and band: the score of its last entry | false.
 local tails = {}
--- The lists that this call has added to, as { name, entries = { { id, task, is_first }, ... } }: in order, and by name.
+-- The lists that this call has added to, as { name, entries = { { id, task, band, is_first }, ... } }: in order, and by name.
 local changed, changed_by_name = {}, {}
 
 local function read_tail(list, band)
@@ -41,7 +41,7 @@ local function enter(id, task, list, is_started, is_last)
     changed_by_name[list] = { name = list, entries = {} }
     table.insert(changed, changed_by_name[list])
   end
-  table.insert(changed_by_name[list].entries, { id = id, task = task, is_first = not tail })
+  table.insert(changed_by_name[list].entries, { id = id, task = task, band = band, is_first = not tail })
   -- Until the first entry of a band is checked, agents may not know of it, and no less urgent task is assigned.
   return digits(now + (tail and READY_CHECK_MS or DISPATCH_MS)) .. '.5'
 end
@@ -76,21 +76,25 @@ local function wake_all(list, capability)
   end
 end
 
--- Notifies an agent for each new entry, while there are free slots. All agents learn of the first entry of a band if it
--- finds no slot or is P0, because it must go ahead of the work that they know.
+-- Notifies an agent for each new entry, while there are free slots. All agents learn of a band that was empty if one of
+-- its entries finds no slot or is P0, because that must go ahead of the work that they know.
 local function offer(list, entries)
-  local has_room = true
+  local has_room, is_unknown = true, {}
   if redis.call('EXISTS', KEY.pickList(list)) == 1 then check_later(list) end
   for _, entry in ipairs(entries) do
-    local task = entry.task
+    local task, band = entry.task, entry.band
+    is_unknown[band] = is_unknown[band] or entry.is_first
     if task.listed_in == list then
-      local agent = (has_room or entry.is_first) and free_agent(entry.id, task, entry.is_first)
+      local agent = (has_room or is_unknown[band]) and free_agent(entry.id, task, is_unknown[band])
       has_room = agent
       if agent then
         wake(agent.instance)
         lazy.balance.occupy(agent)
       end
-      if entry.is_first and (not agent or task.priority == '0') then wake_all(list, task.capability) end
+      if is_unknown[band] and (not agent or task.priority == '0') then
+        wake_all(list, task.capability)
+        is_unknown[band] = false
+      end
     end
   end
 end
