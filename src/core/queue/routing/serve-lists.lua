@@ -41,6 +41,34 @@ local function queue_for_busy(id, task, ready)
   return true
 end
 
+local served_lists = {}
+-- The lists from which the store serves an agent. Other agents than bus-only ones are notified of their own list anyway.
+local function lists_for(instance, name)
+  if served_lists[instance] then return served_lists[instance] end
+  local function offers(capability) return redis.call('HEXISTS', KEY.offers(capability), name) == 1 end
+  local lists = lazy.lists.shared_lists(instance, offers)
+  if is_bus_only(instance) then table.insert(lists, 1, own_list(name)) end
+  served_lists[instance] = lists
+  return lists
+end
+
+-- What a pick would give a bus-only agent: this task, unless another of its lists begins with one that goes before it.
+-- -> its id and its record
+local function first_for(agent, id, task)
+  local own = task.listed_in
+  local least = redis.call('ZSCORE', KEY.pickList(own), id)
+  for _, list in ipairs(lists_for(agent.instance, agent.name)) do
+    local first = list ~= own
+      and redis.call('ZRANGEBYSCORE', KEY.pickList(list), '-inf', '(' .. least, 'WITHSCORES', 'LIMIT', '0', '1')
+    local other = first and first[1] and read_task(first[1])
+    local is_current = other and other.listed_in == list and other.state == 'ready'
+    if is_current and not lazy.agents.refusal(agent.instance, first[1], other, 'choice') then
+      id, task, least = first[1], other, first[2]
+    end
+  end
+  return id, task
+end
+
 -- -> whether the task has found a free slot
 local function offer(id, task, ready)
   local passed = {}
@@ -48,16 +76,18 @@ local function offer(id, task, ready)
     local agent = lazy.lists.free_agent(id, task, true, passed)
     if not agent then return false end
     if is_bus_only(agent.instance) then
-      hand_over(id, task, agent, needs_assignment(task, agent), ready)
-      return true
+      local first_id, first = first_for(agent, id, task)
+      hand_over(first_id, first, agent, needs_assignment(first, agent), ready)
+      if first_id == id then return true end
+    else
+      lazy.lists.wake(agent.instance)
+      if not lazy.balance.is_overdue(task) then
+        lazy.balance.occupy(agent)
+        return true
+      end
+      -- The agent has had its time, so the others learn of the task too.
+      passed[agent.instance] = true
     end
-    lazy.lists.wake(agent.instance)
-    if not lazy.balance.is_overdue(task) then
-      lazy.balance.occupy(agent)
-      return true
-    end
-    -- The agent has had its time, so the others learn of the task too.
-    passed[agent.instance] = true
   end
 end
 
@@ -99,10 +129,7 @@ end
 local function serve_agent(instance, ready)
   local name = lazy.agents.name_of(instance)
   if not name then return end
-  local function offers(capability) return redis.call('HEXISTS', KEY.offers(capability), name) == 1 end
-  local lists = lazy.lists.shared_lists(instance, offers)
-  if is_bus_only(instance) then table.insert(lists, 1, own_list(name)) end
-  for _, list in ipairs(lists) do
+  for _, list in ipairs(lists_for(instance, name)) do
     if redis.call('EXISTS', KEY.pickList(list)) == 0 then
       redis.call('ZREM', KEY.routes, list)
     elseif is_bus_only(instance) then
