@@ -11,7 +11,7 @@ export const WORK_POLL_MS = 100;
 /** Every index in which a service of the core looks for work. */
 export const workIndexes = (keys: CoreKeys) => ({
   timers: [keys.timers, keys.releasing, keys.stopping, keys.gates, keys.refills, keys.unlocked, keys.suspended],
-  ready: [keys.ready(0), keys.ready(1), keys.ready(2), keys.ready(3)],
+  ready: [keys.ready(0), keys.ready(1), keys.ready(2), keys.ready(3), keys.routes],
   endings: [keys.endings],
   overdue: [keys.deadlines, keys.expiring],
   sweeps: [keys.sweeps],

@@ -1,7 +1,9 @@
 // Contract tests for pick lists: which tasks are listed, in which order agents get them, and who is notified.
 
+import { workIndexes } from '../../../../src/core/pending-work.js';
 import { NO_PICKS } from '../../../../src/core/queue/routing/pick-lists.js';
 import type { NewTask } from '../../../../src/core/queue/submit/store.js';
+import { LIST_CHECK_MS } from '../../../support/script-constants.js';
 import { aContext, aRunOf, aTask, CANCEL, retry } from '../../../support/task-stage.js';
 import { BALANCED, type Fleet } from './fleet.js';
 
@@ -150,6 +152,17 @@ export function testLists(fleet: () => Fleet): void {
       await handBack('ann', 'later');
       const picked = [await fleet().pick('ann', STARTED), await fleet().pick('ann', STARTED)];
       expect([...picked, await fleet().pick('bob', STARTED)]).toEqual(['later', undefined, 'failed']);
+    });
+
+    it('leave work for a manager until it has dropped an empty one from the index', async () => {
+      const { redis, keys } = fleet().live;
+      const hasWork = async () => (await redis.exists(workIndexes(keys).ready)) > 0;
+      await fleet().submit('t', BALANCED);
+      await fleet().tasks.cancel('t', CANCEL);
+      expect(await hasWork()).toBe(true);
+      fleet().pass(LIST_CHECK_MS);
+      await fleet().tasks.due(10);
+      expect(await hasWork()).toBe(false);
     });
 
     it('regain an entry that was lost when a manager checks its task', async () => {
