@@ -58,6 +58,15 @@ export function testBusOnly(fleet: () => Fleet): void {
       expect(await ask('t')).toMatchObject({ outcome: 'granted', attempt: 2 });
     });
 
+    it('has a task without a route queued while it is full, unless another kind of agent can take that', async () => {
+      await fleet().start('cat', 'long');
+      await fleet().join('ann', { capacity: 1 }, 1);
+      await fleet().settle('ann', await fleet().start('ann', 't'), { do: 'hand_back' });
+      expect(await relayed()).toEqual([]);
+      await fleet().agents.setDraining('ann', true);
+      expect(await relayed()).toMatchObject([{ id: 't', attempt: 2 }]);
+    });
+
     it('gets the tasks of its own list', async () => {
       await fleet().submit('t', { assignedTo: 'cat' });
       await fleet().tasks.messageGone('t');

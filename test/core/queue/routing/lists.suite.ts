@@ -1,13 +1,16 @@
 // Contract tests for pick lists: which tasks are listed, in which order agents get them, and who is notified.
 
 import { workIndexes } from '../../../../src/core/pending-work.js';
+import * as reserved from '../../../../src/core/ports/reserved-names.js';
 import { NO_PICKS } from '../../../../src/core/queue/routing/pick-lists.js';
 import type { NewTask } from '../../../../src/core/queue/submit/store.js';
+import { isRunByManagers } from '../../../../src/core/queue/task/rules/of-managers.js';
 import { LIST_CHECK_MS } from '../../../support/script-constants.js';
 import { aContext, aRunOf, aTask, CANCEL, retry } from '../../../support/task-stage.js';
 import { BALANCED, type Fleet } from './fleet.js';
 
 const HAND_BACK = { do: 'hand_back' } as const;
+const OF_MANAGERS = Object.values(reserved).flatMap((name) => (typeof name === 'string' && isRunByManagers(name) ? [name] : []));
 const STARTED = { kind: 'started' } as const;
 
 export function testLists(fleet: () => Fleet): void {
@@ -44,6 +47,11 @@ export function testLists(fleet: () => Fleet): void {
       } as const;
       const { task } = await fleet().tasks.pick(request);
       expect(task).toMatchObject({ id: 't', body: aTask('t').body, assigned: { grant: { attempt: 1 } } });
+    });
+
+    it.each(OF_MANAGERS)('gets a message again if it is of %s, since managers do not pick', async (capability) => {
+      const { ready } = await handBack('ann', 't', { capability });
+      expect(ready.map(({ isListed, body }) => [isListed, body])).toEqual([[undefined, aTask('t').body]]);
     });
 
     it('is listed once an unfit agent has read its message', async () => {
