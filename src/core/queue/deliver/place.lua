@@ -30,7 +30,7 @@ end
 
 -- Managers run the tasks of a few capabilities (task/rules/of-managers.ts), and read only queues.
 local function is_of_managers(task)
-  return is_listed_in(',approval,callback,inbox,notify,trigger,', string.match(task.capability, '^muster%-(.+)') or '', ',')
+  return is_listed_in('approval callback inbox notify trigger', string.match(task.capability, '^muster%-(.+)') or '', ' ')
 end
 
 -- Encodes a ready task for `readyTask` in task/answers.ts. Redis sends only the positions of a table, so scripts use its
