@@ -155,15 +155,17 @@ end
 local is_buffering = false
 
 -- Calls `act`, then `write` to flush the buffered changes. `write` runs even if `act` fails, because Redis does not
--- roll back.
+-- roll back, and the notices of those changes are then sent too.
 local function write_after(act, write)
   is_buffering = true
   local is_done, problem = pcall(act)
   is_buffering = false
   policies.flush()
   write()
+  if is_done then return end
+  flush_notices()
   -- pcall() returns a Redis error as a string ('OOM ...'). Rethrowing it as a table preserves its code.
-  if not is_done then error(string.match(problem, '^%u+ ') and { err = problem } or problem, 0) end
+  error(string.match(problem, '^%u+ ') and { err = problem } or problem, 0)
 end
 
 -- The stored state of a task that is not running has changed, or a field that decides what it waits for.
