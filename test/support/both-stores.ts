@@ -225,9 +225,8 @@ async function compareEnd(live: LiveTasks, embedded: EmbeddedTasks): Promise<str
   // the mark of a bus-only agent.
   const { keys, redis } = live;
   const expiring = [keys.kept(''), keys.busOnly('')];
-  // A manager's sweep deletes tombstones and the marks of a cancelled tree, and no manager runs here.
+  // A manager's sweep deletes the marks of a cancelled tree, and no manager runs here.
   const swept = [keys.sweeps, ...(await redis.zrange(keys.sweeps, 0, '-1')).map((root) => keys.cancelled(root))];
-  swept.push(keys.drained, ...(await redis.hkeys(keys.drained)).map(keys.tombstones));
   const left = [];
   for (const key of (await live.storedKeys()).filter((each) => !swept.includes(each)))
     if (!expiring.some((start) => key.startsWith(start)) || (await redis.pttl(key)) < 0) left.push(key);

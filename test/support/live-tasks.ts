@@ -62,11 +62,19 @@ export async function liveTasks(
             keys.epoch,
             keys.endings,
             keys.leftovers,
+            keys.drained,
+            keys.choosing,
             `${keys.prefix}:redriven`,
           ].includes(key) &&
-          ![keys.pulse(''), keys.openings(''), keys.offers(''), keys.queued(''), keys.delivered('')].some((start) =>
-            key.startsWith(start),
-          ),
+          ![
+            keys.pulse(''),
+            keys.openings(''),
+            keys.offers(''),
+            keys.queued(''),
+            keys.delivered(''),
+            keys.tombstones(''),
+            keys.chosen(''),
+          ].some((start) => key.startsWith(start)),
       )
       .sort();
   return {

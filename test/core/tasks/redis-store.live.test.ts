@@ -170,7 +170,7 @@ describeOnRedis('the task store on a real Redis', () => {
     expect(await redis.zrange(keys.runs, '0', '-1')).toContain('first');
   });
 
-  it('leaves a task ready if its claim is denied because the Redis user belongs to another agent', async () => {
+  it('leaves a task ready if its claim or pick is denied because the Redis user belongs to another agent', async () => {
     const { redis, keys, store } = live;
     const [{ name, rules }] = redisUsers(keys.prefix, {
       agents: [{ id: 'ann', pool: false, kind: 'full', capabilities: [] }],
@@ -183,13 +183,15 @@ describeOnRedis('the task store on a real Redis', () => {
       await stage.submit('late');
       await stage.run('late', retry(1000));
       stage.world.pass(1000);
+      await store.release(10);
       const ben = await live.over(own);
       for (const id of ['s', 'late'])
         await expect(ben.claim({ id, holder: 'ben-k3j9x2', redelivered: false })).rejects.toMatchObject({
           code: 'STORE_UNAVAILABLE',
         });
-      // A manager would still make it ready.
-      expect(await redis.zscore(keys.timers, 'late')).not.toBeNull();
+      const request = { agent: 'ben', kind: 'started', priority: 2, capabilities: ['build'] } as const;
+      await expect(ben.pick({ ...request, holder: 'ben-k3j9x2' })).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE' });
+      expect((await store.pick({ ...request, holder: 'ben-k3j9x2' })).task?.id).toBe('late');
       expect(await store.claim({ id: 's', holder: 'ann-1', redelivered: false })).toMatchObject({
         outcome: 'granted',
         attempt: 1,

@@ -38,7 +38,7 @@ export function testPublished(stage: () => Stage): void {
       await store.cancel('p', { state: 'cancelled', reason: 'cancelled_by_request', backlogStates: ['ready'] });
       world.pass(RETENTION);
       expect(await store.expire(10)).toBe(1);
-      expect(await take('p')).toMatchObject({ outcome: 'duplicate' });
+      expect(await take('p', { source: { name: '1' } })).toEqual({ outcome: 'ended' });
       expect(await stage().status('p')).toBe('unknown');
     });
 

@@ -10,7 +10,9 @@ import { aContext, aRunOf, aTask, CANCEL, retry } from '../../../support/task-st
 import { BALANCED, type Fleet } from './fleet.js';
 
 const HAND_BACK = { do: 'hand_back' } as const;
-const OF_MANAGERS = Object.values(reserved).flatMap((name) => (typeof name === 'string' && isRunByManagers(name) ? [name] : []));
+const OF_MANAGERS = Object.values(reserved).flatMap((name) =>
+  typeof name === 'string' && isRunByManagers(name) ? [name] : [],
+);
 const STARTED = { kind: 'started' } as const;
 
 export function testLists(fleet: () => Fleet): void {

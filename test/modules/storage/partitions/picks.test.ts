@@ -5,7 +5,7 @@ import { embeddedTasks } from '../../../support/task-model.js';
 import { aContext, aTask } from '../../../support/task-stage.js';
 
 const SCOPE = { agent: 'ann', holder: 'ann-1', capabilities: ['build'] };
-const IDS = Array.from({ length: 20 }, (_, n) => spreadId(`t${n}`, 2));
+const IDS = Array.from({ length: 20 }, (_, n) => spreadId(String(n).padStart(20, 'a'), 2));
 const idIn = (partition: number): string => IDS.find((id) => partitionOf(id) === partition)!;
 
 async function twoPartitions() {

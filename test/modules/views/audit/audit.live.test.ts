@@ -53,7 +53,7 @@ describe('drift in Redis', () => {
   it('is not reported before it is injected', async () => {
     const report = await look();
     expect(report.findings).toEqual([]);
-    expect(report).toMatchObject({ conserved: true, drift: 0, tasks: 20, runs: 3, unsettled: 0 });
+    expect(report).toMatchObject({ conserved: true, drift: 0, tasks: 21, runs: 3, unsettled: 0 });
     expect(report.states).toEqual({
       blocked: 4,
       scheduled: 1,
