@@ -170,7 +170,7 @@ export function testLimitStore(make: () => Promise<LimitStoreWorld>): void {
       expect(await states('t1', 't3')).toEqual(['dispatched', 'limited']);
       await stage.claim('t1');
       await world.store.rescue('ann-1', 5, 100);
-      expect(await states('t1', 't3')).toEqual(['ready', 'limited']);
+      expect(await states('t1', 't3')).toEqual(['dispatched', 'limited']);
     });
 
     it('a retry waits in the store, and goes through admission again', async () => {

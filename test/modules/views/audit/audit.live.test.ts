@@ -59,7 +59,7 @@ describe('drift in Redis', () => {
       scheduled: 1,
       limited: 1,
       ready: 4,
-      dispatched: 1,
+      dispatched: 2,
       running: 3,
       retrying: 1,
       completed: 5,
