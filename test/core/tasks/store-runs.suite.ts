@@ -1,5 +1,5 @@
 // TaskStore contract tests for runs: ordered, exactly-once release; failure rules; additions.
-import { aContext, aRunOf, aTask, CANCEL, COMPLETE, DIE, ready, type Stage } from '../../support/task-stage.js';
+import { aContext, aRunOf, CANCEL, DIE, ready, type Stage } from '../../support/task-stage.js';
 
 export function testTaskRuns(stage: () => Stage): void {
   testReleasing(stage);
