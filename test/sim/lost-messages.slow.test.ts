@@ -7,6 +7,7 @@ import { taskQueue } from '../../src/base/bus/topology.js';
 import { agentCard } from '../../src/core/registry/contract.js';
 import { capability } from '../../src/core/worker/capability.js';
 import { ManualWorld } from '../../src/interfaces/testing/simulation/manual-world.js';
+import { publishCopies } from '../support/copies.js';
 
 let world: ManualWorld;
 let runs: number;
@@ -80,7 +81,7 @@ it('a requeued duplicate does not take a task from a bus-only agent, but the ori
   const card = agentCard.parse({ agent_id: 'cat', agent_name: 'Cat', capabilities: [{ name: 'work' }] });
   await agents.join(card, 'bus:cat', 'bus', 90_000);
   await joinBusyAgent();
-  for (const id of ids) await world.client.instance.dispatcher.replaceMessage(id);
+  await publishCopies(world.client, ids);
   await world.advance(1000);
   // As release 0.6.0 recorded the start of an agent that did not ask.
   await tasks.claim({ id: ids[0]!, holder: 'bus:cat', redelivered: false, attempt: 1, copy: 0 });
@@ -99,21 +100,7 @@ it('a requeued duplicate does not take a task from a bus-only agent, but the ori
   await world.until(hand.stop());
 });
 
-it('a retry whose agent died before publishing it is sent within seconds, although its queue is not empty', async () => {
-  const { ids, first } = await backlog();
-  const { tasks } = world.client.instance.ports;
-  const id = ids[0]!;
-  const claim = await tasks.claim({ id, holder: 'ghost-1', redelivered: false });
-  const token = claim.outcome === 'granted' ? claim.token : 0;
-  const error = { code: 'BROKE', message: 'it broke' };
-  await tasks.settle({ id, token, holder: 'ghost-1', verdict: { do: 'retry', afterMs: 1000, error } });
-  first.ack();
-  await world.advance(5000);
-  expect(await tasks.find(id)).toMatchObject({ status: 'dispatched', attempt: 1 });
-  expect(await waiting()).toBe(4);
-});
-
-it('a retry that has returned from the delay ladder and is queued is not sent twice', async () => {
+it('a retry gets no message, whatever its queue holds', async () => {
   const { client } = world;
   const hand = await agent('hand', work(1)).start(client);
   const { id } = await client.submit('work', { n: 0 });
@@ -123,5 +110,5 @@ it('a retry that has returned from the delay ladder and is queued is not sent tw
   await Promise.all([1, 2, 3].map((n) => client.submit('work', { n })));
   await world.advance(10_000);
   expect(await tasks.find(id)).toMatchObject({ status: 'dispatched', attempt: 1 });
-  expect(await waiting()).toBe(4);
+  expect(await waiting()).toBe(3);
 });

@@ -17,7 +17,6 @@ export const AVOID_MS = constantOf('core/queue/routing/agents', 'AVOID_MS');
 export const LAST_AVOID_MS = constantOf('core/queue/routing/agents', 'LAST_AVOID_MS');
 export const LEAVE_MS = constantOf('core/queue/routing/balance', 'LEAVE_MS');
 export const LIST_CHECK_MS = constantOf('core/queue/routing/lists', 'CHECK_MS');
-export const ASK_MS = constantOf('core/queue/attempt/rescue', 'ASK_MS');
 export const SWEEP_DELAY_MS = constantOf('core/queue/graph/cancellation/cancel-marks', 'SWEEP_DELAY_MS');
 export const LATE_CONFIRM_MS = constantOf('core/queue/deliver/due', 'LATE_CONFIRM_MS');
 export const SWEEP_LEASE_MS = constantOf('core/queue/graph/cancellation/sweeps', 'LEASE_MS');

@@ -12,7 +12,7 @@ import type { Instance } from '../instance.js';
 import { rescueWaitlisted } from './waitlists.js';
 
 /**
- * A stored task gets another place, usually the list of its agent. One that Redis has lost goes to the queue of its
+ * A stored task moves to its pick list. One that Redis has lost goes to the queue of its
  * capability, whose reader stores it again. Safe to repeat. The caller acknowledges the delivery afterwards.
  */
 export async function rescueMessage(instance: Instance, delivery: Delivery): Promise<void> {

@@ -7,6 +7,7 @@ import { NO_LIMITS, prepareTask } from '../../../src/core/queue/submit/prepare.j
 import { readyTasks } from '../../../src/core/queue/task/answers.js';
 import { agent, capability } from '../../../src/index.js';
 import { ManualWorld } from '../../../src/interfaces/testing/index.js';
+import { publishCopies } from '../../support/copies.js';
 import { worldOf } from '../../support/embedded.js';
 import { caseCount, IS_FULL_RUN } from '../../support/seeds.js';
 
@@ -210,8 +211,7 @@ if (IS_FULL_RUN)
     it('is checked in full while its oldest tasks are queued at its end', async () => {
       const ann = await fill();
       await lose(300);
-      const { dispatcher } = world.client.instance;
-      await world.until(Promise.all(numbers(300).map((n) => dispatcher.replaceMessage(`t${n}`))));
+      await world.until(publishCopies(world.client, numbers(300).map((n) => `t${n}`)));
       await world.advance(11 * MINUTE_MS);
       expect((await checkedInTenMinutes()).size).toBe(COUNT);
       await world.until(ann.stop());

@@ -2,7 +2,6 @@
 import * as fc from 'fast-check';
 import type { Client } from '../../../src/app/client/client.js';
 import { connect } from '../../../src/app/client/connect.js';
-import { INBOX_READ_AHEAD } from '../../../src/base/bus/topology.js';
 import { PRIORITIES, type PriorityClass } from '../../../src/base/priority.js';
 import { sleep } from '../../../src/base/time/clock.js';
 import { DEFAULT_WEIGHTS } from '../../../src/core/tasks/rules/class-order.js';
@@ -109,9 +108,9 @@ describe('an agent with the SDK', () => {
     await fc.assert(property, { numRuns: caseCount(25) });
   });
 
-  it('starts an urgent addressed task that is beyond the part of its inbox that it has read', async () => {
+  it('starts an urgent addressed task that is at the end of a long inbox', async () => {
     const job = { capability: 'a', isAddressed: true, repeats: 0 } as const;
-    const background = Array.from({ length: INBOX_READ_AHEAD + 50 }, (): Job => ({ ...job, priority: 3 }));
+    const background = Array.from({ length: 300 }, (): Job => ({ ...job, priority: 3 }));
     const starts = await run([...background, { ...job, priority: 0 }], 30);
     expect(starts[0]).toEqual({ job: background.length, attempt: 1 });
     expect(starts).toHaveLength(background.length + 1);
@@ -123,7 +122,7 @@ describe('an agent with the SDK', () => {
     const offer = capability('a').handle((_, { priority }) => sleep(world.clock, priority === 'P0' ? 1 : 20_000));
     await world.until(agent('ann', offer, { concurrency: 2, reserveP0: 1 }).start(client));
     const submit = (priority: 'P0' | 'P3') => client.submit('a', {}, { assignedTo: 'ann', priority });
-    await world.until(Promise.all(Array.from({ length: INBOX_READ_AHEAD + 50 }, () => submit('P3'))));
+    await world.until(Promise.all(Array.from({ length: 300 }, () => submit('P3'))));
     await world.advance(1000);
     const { id } = await world.until(submit('P0'));
     await world.advance(1000);

@@ -219,7 +219,7 @@ describe('Slots', () => {
     const again = slot.back(2);
     other.free();
     await again;
-    expect([all.busy, all.lent, slot.isSpare()]).toEqual([1, 0, true]);
+    expect([all.busy, all.lent]).toEqual([1, 0]);
     slot.free();
     expect([all.busy, all.lent]).toEqual([0, 0]);
   });

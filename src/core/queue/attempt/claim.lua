@@ -16,8 +16,7 @@
 -- Reply, per claim:
 --   a grant, in the format of start.lua
 --   {"traced", a grant, the task's trace}: instead, for a claim with a fingerprint
---   {"held", instance that runs it, 1 if that instance is claiming with a second copy of the message | 2 if this is its
---     first request for a task that was assigned to it | 0}
+--   {"held", instance that runs it, 1 if that instance is claiming with a second copy of the message | 0}
 --   {"obsolete", state | "unfit" | "listed"}: the message is stale, or the task has moved to a list
 --   {"draining"}: the agent takes no new tasks, so the message must go to another
 --   {"unknown"}: also if the task does not have the fingerprint
@@ -26,7 +25,6 @@
 -- @include core/queue/task/prelude
 -- @include core/queue/graph/cancellation/cancel-gate
 -- @include start
--- @include unasked
 -- @lazy core/queue/timers/tombstones
 
 -- After a bus-only agent starts a task, all tasks of that capability go through queues for this long. The agent would
@@ -86,11 +84,6 @@ end
 -- The answer to a claim of a task that is running.
 local function answer_held(id, task, holder, attempt, copy, nonce)
   local is_request = nonce ~= '' and task.holder == holder
-  if is_request and is_unasked(task) then
-    redis.call('HSET', KEY.task(id), TASK.began_with, task.token .. ' ' .. task.attempt .. ' ' .. nonce, TASK.started_at, NOW)
-    if task.timeout then set_timeout(id, task) end
-    return { 'held', holder, 2 }
-  end
   local is_second = is_second_copy(task, holder, attempt, copy)
   -- A repeated request is granted again. Its agent only starts now, so its heartbeats could not list the task.
   if is_request and not is_second then redis.call('HSET', KEY.task(id), TASK.renewed_at, NOW) end

@@ -165,7 +165,7 @@ export async function claimTask(
               traceparent: held.traceparent || traceparent,
               root,
               hops,
-              isRepeat: !isAnswerLost && answer.first !== true,
+              isRepeat: !isAnswerLost,
             };
           break;
         }

@@ -101,8 +101,8 @@ function claimAnswer(id: string, reply: Reply): ClaimAnswer {
     case 'released':
       return { ...claimAnswer(id, rest[0]!), ready: readyTasks(rest[1]!) };
     case 'held': {
-      const [by, request] = rest as [string, number];
-      return { outcome, by, ...(request === 1 && { second: true }), ...(request === 2 && { first: true }) };
+      const [by, second] = rest as [string, number];
+      return { outcome, by, ...(second === 1 ? { second: true } : {}) };
     }
     case 'draining':
       return { outcome };

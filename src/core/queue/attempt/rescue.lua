@@ -14,10 +14,6 @@
 -- @lazy core/queue/waits/suspended
 -- @include core/queue/graph/finish-task
 -- @include end-attempt
--- @include unasked
-
--- A bus-only agent has this long to ask for a task that was assigned to it.
-local ASK_MS = 5000
 
 local holder, max_lost, max, only_ended, lease_ms = unpack(ARGV, 4, 8)
 -- The instance may have renewed its lease since the caller checked, and may still be running its tasks.
@@ -35,11 +31,10 @@ local function pop_unlisted()
     listed[listed_id] = true
   end
   for _, id in ipairs(redis.call('SMEMBERS', held)) do
-    local task = HMGET(KEY.task(id), TASK.started_at, TASK.renewed_at, TASK.state, TASK.token, TASK.began_with)
-    local allowed_ms = is_unasked(task) and ASK_MS or tonumber(lease_ms)
+    local task = HMGET(KEY.task(id), TASK.started_at, TASK.renewed_at)
     if listed[id] and task.started_at then
       redis.call('HSET', KEY.task(id), TASK.renewed_at, NOW)
-    elseif now >= math.max(tonumber(task.started_at) or 0, tonumber(task.renewed_at) or 0) + allowed_ms then
+    elseif now >= math.max(tonumber(task.started_at) or 0, tonumber(task.renewed_at) or 0) + tonumber(lease_ms) then
       if #lost == tonumber(max) then return lost, true end
       redis.call('SREM', held, id)
       lost[#lost + 1] = id
@@ -61,12 +56,7 @@ table.sort(ids)
 for _, id in ipairs(ids) do
   local key = KEY.task(id)
   local task = read_task(id)
-  if task.holder == holder and is_unasked(task) then
-    end_attempt({ id = id, verdict = 'decline' }, task, false)
-    redis.call('HINCRBY', key, TASK.attempt, -1)
-    lazy.agents.record_failure(id, task)
-    make_ready(id, ready)
-  elseif task.state == 'running' and task.holder == holder then
+  if task.state == 'running' and task.holder == holder then
     local lost = (tonumber(task.lost_attempts) or 0) + 1
     local is_last = lost > tonumber(max_lost)
     local advice = policies.lost(id, task, ids, lost, is_last)

@@ -34,13 +34,6 @@ local function obstacle_of(id, task, instance)
   return policies.obstacle(id, task, instance)
 end
 
--- Sets the timeout of an attempt that begins now.
-local function set_timeout(id, task)
-  local ends = now + tonumber(task.timeout)
-  if task.deadline_at and tonumber(task.deadline_at) < ends then ends = tonumber(task.deadline_at) end
-  redis.call('ZADD', KEY.deadlines, ends, id)
-end
-
 -- A task starts. A policy may raise `token`, set `unsaved` to more fields and values of the record, and append to `note`,
 -- which the agent gets with the grant.
 -- @hook started(id, task, holder, token, unsaved, note) return token, unsaved, note
@@ -81,7 +74,11 @@ local function begin_attempt(id, task, holder, unsaved)
   )
   if task.listed_in then lazy.unlist(id, task) end
   if task.unique and lazy.releases_key_at_start(task) then lazy.release_unique(id, task.unique) end
-  if task.timeout then lazy.set_timeout(id, task) end
+  if task.timeout then
+    local ends = now + tonumber(task.timeout)
+    if task.deadline_at and tonumber(task.deadline_at) < ends then ends = tonumber(task.deadline_at) end
+    redis.call('ZADD', KEY.deadlines, ends, id)
+  end
   return attempt
     .. ' '
     .. task.token

@@ -15,9 +15,9 @@ type ClaimOutcome =
   | ({ readonly outcome: 'granted'; readonly traceparent?: string } & Grant)
   /**
    * Instance `by` is running an attempt. `second`: the claimer is that instance, a bus-only agent that started the
-   * attempt from another copy of the message, or with another nonce. `first`: it asks for an assigned task.
+   * attempt from another copy of the message, or with another nonce.
    */
-  | { readonly outcome: 'held'; readonly by: string; readonly second?: true; readonly first?: true }
+  | { readonly outcome: 'held'; readonly by: string; readonly second?: true }
   /**
    * The task has finished or is not ready, so the message is stale and can be dropped. `state` is 'listed' or
    * 'unfit' if the task now waits in a pick list: as requested, or because it needs another agent.

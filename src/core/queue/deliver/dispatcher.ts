@@ -28,7 +28,7 @@ import { isAssigned } from './assigned/sender.js';
 import { Confirmations, messageOf } from './confirmations.js';
 import type { DispatcherDeps, Sending } from './deps.js';
 import { type Deferrals, type RelayOutlet, relay } from './relay.js';
-import { SECOND_CHECK_MS } from './rules/outbox.js';
+import { HANDED_OVER_MS, SECOND_CHECK_MS } from './rules/outbox.js';
 
 /** The limit on concurrent publishes, far below the publisher's limit. Further messages wait in `#waiting`. */
 const MAX_ACTIVE = 1024;
@@ -150,7 +150,7 @@ export class Dispatcher {
       return this.#publishFailed(task, tries, error);
     }
     emitter.emit('task.dispatched', { task: task.id, capability: task.capability, exchange, routing_key: routingKey });
-    this.#confirmations.add({ ...messageOf(task, task.checks), isNew: true });
+    this.#confirmations.add({ ...messageOf(task, task.checks), isNew: true }, task.isHandedOver ? HANDED_OVER_MS : undefined);
   }
 
   /** Gives the task up, schedules another try, or throws, which leaves the task to the relays. */

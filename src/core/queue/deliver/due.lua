@@ -9,7 +9,6 @@
 --     if its only message is its publisher's: the class of that message's queue}
 
 -- @include core/queue/task/prelude
--- @include core/queue/attempt/start
 -- @lazy core/queue/routing/serve-lists
 
 local max = tonumber(ARGV[4])
@@ -24,9 +23,9 @@ for n, described in ipairs(handed_over) do
 end
 
 -- Whether a task must wait in a list that does not have it.
-local function lacks_entry(id, task, is_confirmed)
+local function lacks_entry(id, task)
   local list = task.listed_in
-  if not list then return not is_confirmed and not has_message(task) and waiting_route(id, task) end
+  if not list then return not has_message(task) and waiting_route(id, task) end
   if not redis.call('ZSCORE', KEY.pickList(list), id) then return true end
   if owner_of(list) then return false end
   -- Release 0.7 did not index the lists of capabilities.
@@ -55,7 +54,7 @@ for class = 0, 3 do
     local was_withheld = task.withheld_by
     if task.state ~= 'ready' then
       redis.call('ZREM', index, id)
-    elseif not was_withheld and lacks_entry(id, task, score % 1 > 0) then
+    elseif not was_withheld and lacks_entry(id, task) then
       local placed = {}
       place_ready(id, task, placed)
       found[#found + 1] = placed[1] and { placed[1], 1, 0, 0, 0, 0 }

@@ -55,7 +55,9 @@ local function describe(id, task)
 end
 
 -- Sends the message of a described task to the inbox of an agent.
-local function address_to(described, agent) described[9] = agent end
+local function address_to(described, agent)
+  described[9], described[10] = agent, 'handed'
+end
 
 -- A described task has started on an agent, which needs its body.
 local function add_assignment(described, holder, grant)
@@ -76,7 +78,7 @@ end
 -- @hook publishing(id, task, agent) return false, agent
 
 -- Makes a task ready and, unless a policy withholds it, adds it to `ready`, which the caller must dispatch.
--- `message`: 'read' if an agent has read its message without starting it | 'gone' if that has left an inbox unread | nil
+-- `message`: 'read' if an agent has read its message without starting it | 'gone' if that has left RabbitMQ unread | nil
 local function place_ready(id, task, ready, message)
   local state = task.state
   task.ready_at = state == 'ready' and task.ready_at or NOW

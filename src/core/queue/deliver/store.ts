@@ -43,7 +43,7 @@ export interface DispatchStore {
   dispatched(messages: readonly ConfirmedMessage[], recheckMs: number): Promise<void>;
   /**
    * Records that the message of a task has left its queue without a claim, or has found no queue. If the task is still
-   * ready, it moves to the list of its agent, or else a relay publishes it again.
+   * ready, it moves to its pick list.
    */
   messageGone(id: string): Promise<void>;
   /**

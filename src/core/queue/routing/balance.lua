@@ -9,6 +9,8 @@
 
 -- A task is left to a better agent for this long, since that agent may not respond.
 local LEAVE_MS = 1000
+-- A bus-only agent that has not asked for the last task in its inbox gets no other for this long.
+local UNASKED_MS = 30000
 
 -- A number that is the same in every call for one attempt of a task, and otherwise random.
 local function lot_of(id, task) return tonumber(string.sub(redis.sha1hex(id .. ' ' .. next_attempt(task)), 1, 6), 16) end
@@ -18,8 +20,17 @@ local function lot_of(id, task) return tonumber(string.sub(redis.sha1hex(id .. '
 -- By instance: its occupied slots, and those that it reserves for P0.
 local occupied, kept_for_p0 = {}, {}
 
+local function await_request(agent, id) redis.call('SET', KEY.unasked(agent.name), id, 'PX', UNASKED_MS) end
+
+local function has_unasked(agent)
+  local id = is_bus_only(agent.instance) and redis.call('GET', KEY.unasked(agent.name))
+  return id and redis.call('HGET', KEY.task(id), TASK.state) == 'ready'
+end
+
 local function occupied_at(agent)
-  occupied[agent.instance] = occupied[agent.instance] or lazy.agents.occupied_slots(agent.instance)
+  occupied[agent.instance] = occupied[agent.instance]
+    or has_unasked(agent) and agent.capacity
+    or lazy.agents.occupied_slots(agent.instance)
   return occupied[agent.instance]
 end
 
@@ -86,6 +97,7 @@ return {
   is_overdue = is_overdue,
   free_agent = free_agent,
   occupy = occupy,
+  await_request = await_request,
   left_to_peers = left_to_peers,
   taking = taking,
 }

@@ -9,10 +9,11 @@
 local OVERDUE_MS = 200
 
 local agent, holder = unpack(ARGV, 4, 5)
+local capabilities = { unpack(ARGV, 6) }
 local is_overdue = #redis.call('ZRANGEBYSCORE', KEY.timers, '-inf', digits(now - OVERDUE_MS), 'LIMIT', '0', '1')
 
 local started, new, is_any = { 0, 0, 0, 0 }, { 0, 0, 0, 0 }, false
-for _, list in ipairs(lazy.lists.lists_of(holder, agent, { unpack(ARGV, 6) })) do
+for _, list in ipairs(lazy.lists.lists_of(holder, agent, capabilities)) do
   local key = KEY.pickList(list)
   local left = redis.call('ZCARD', key)
   is_any = is_any or left > 0

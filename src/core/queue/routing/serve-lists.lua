@@ -1,32 +1,26 @@
 -- Brings waiting entries of lists to the agents that have a free slot. A lazy module, used as lazy.serve_lists.
 --
--- Most agents are only notified, and pick. A bus-only agent reads nothing but RabbitMQ, so a task leaves its list for it.
--- The task gets a message if its queue or inbox leads to a suitable agent. Otherwise it is assigned to the agent, whose
--- inbox gets the message, so that it occupies a slot and is taken back if the agent does not ask for it.
+-- Most agents are only notified, and pick. A bus-only agent reads nothing but RabbitMQ, so a task leaves its list for it,
+-- and gets a message. If the task's queue could deliver that to an unsuitable agent, it goes to the inbox of this one.
+-- The task then returns to its list unless the agent asks for it soon (due.lua).
 
--- @include core/queue/attempt/start
--- @include core/queue/attempt/unasked
+-- @include core/queue/task/common
 
 local LISTS_PER_CALL = 50
 
-local function needs_assignment(task, agent)
+local function needs_inbox(task, agent)
   local avoids_holder = (task.failed_on or task.lost_attempts) and task.holder ~= agent.instance
   return is_route(task.listed_in) or avoids_holder and not task.assigned_to
 end
 
-local function hand_over(id, task, agent, is_assigned, ready)
+local function hand_over(id, task, agent, uses_inbox, ready)
   lazy.balance.taking(agent, id, task)
   unlist(id, task)
-  local described = describe(id, task)
-  if not is_assigned then
-    redis.call('ZADD', KEY.ready(task.priority), digits(now + DISPATCH_MS), id)
-  elseif start_or_wait(id, task, agent.instance, ready) then
-    await_request(id, task)
-    address_to(described, agent.name)
-  else
-    return
-  end
-  ready[#ready + 1] = described
+  redis.call('ZADD', KEY.ready(task.priority), digits(now + DISPATCH_MS), id)
+  ready[#ready + 1] = describe(id, task)
+  if not uses_inbox then return end
+  address_to(ready[#ready], agent.name)
+  lazy.balance.await_request(agent, id)
 end
 
 local function bus_only_last(agent) return is_bus_only(agent.instance) and 1 or 0 end
@@ -77,7 +71,7 @@ local function offer(id, task, ready)
     if not agent then return false end
     if is_bus_only(agent.instance) then
       local first_id, first = first_for(agent, id, task)
-      hand_over(first_id, first, agent, needs_assignment(first, agent), ready)
+      hand_over(first_id, first, agent, needs_inbox(first, agent), ready)
       if first_id == id then return true end
     else
       lazy.lists.wake(agent.instance)

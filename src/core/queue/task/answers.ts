@@ -9,7 +9,7 @@ import type { Grant, ReadyTask, SettleAnswer } from './store-types.js';
 export type ReadyReply = [
   ...[id: string, capability: string, priority: PriorityClass, attempt: number, body: string],
   ...[traceparent: string, root: string, hops: number, assignedTo: string],
-  ...[place: '' | 'listed' | 'queued', deaths: number, request: string],
+  ...[place: '' | 'listed' | 'queued' | 'handed', deaths: number, request: string],
 ];
 type EndedReply = [id: string, capability: string, state: 'dead' | 'cancelled', reason: TaskReason];
 /** A ReadyReply plus the fields that `add_assignment` adds for an assigned task. */
@@ -50,6 +50,7 @@ export function readyTask(reply: Reply): ReadyTask {
   };
   if (assignedTo !== '') task.assignedTo = assignedTo;
   if (place === 'listed') task.isListed = true;
+  if (place === 'handed') task.isHandedOver = true;
   if (place === 'queued') task.hasMessage = true;
   if (deaths !== 0) task.deaths = deaths;
   if (request !== '') task.reply = request;

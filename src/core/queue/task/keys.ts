@@ -70,6 +70,10 @@ export const taskKeys = {
     (name: string) => `waiters:#pick:${name}`,
     'zset per capability, per @agent and per route; task id -> its class, whether it is new, and ms when it became ready; the ready tasks without a message',
   ),
+  unasked: key(
+    (agent: string) => `waiters:#unasked:${agent}`,
+    'string per bus-only agent; the latest task that has left a pick list for its inbox; 30 s',
+  ),
   routes: key(
     'waiters:#routes',
     'zset; name of a pick list -> ms when a manager serves it; the lists with entries, except those of agents that pick',
@@ -277,7 +281,7 @@ export const queueFields = {
     'mq',
     'attempt for which RabbitMQ has a message from its publisher, or from before a pause; 0: a confirm may follow',
   )),
-  began_with: text('mb', 'for a bus-only agent: token of the attempt, and the copy of the message it started from, or "- -" until it asks for an assigned task'),
+  began_with: text('mb', 'for a bus-only agent: token of the attempt, and the copy of the message it started from'),
   failed_attempts: number('f', 'attempts that failed'),
   lost_attempts: number('l', 'attempts whose agent was lost'),
   failed_on: text('fo', 'the instances on which it has failed, the latest first and at most 8; a retry prefers others'),

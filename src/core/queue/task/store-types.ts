@@ -19,6 +19,8 @@ export interface ReadyTask {
   readonly assignedTo?: string;
   /** It waits in a pick list, and needs no message. `body` may then be empty. */
   readonly isListed?: boolean;
+  /** It has left its list for the inbox of the bus-only agent `assignedTo`, although others may run it too. */
+  readonly isHandedOver?: boolean;
   /**
    * The number of earlier deaths. The message carries it, so that a message from before the last redrive is not run.
    */

@@ -13,7 +13,6 @@
 -- Reply: {what was repaired}, {the task, if it is now ready}
 
 -- @include core/queue/task/prelude
--- @include core/queue/attempt/unasked
 
 local id, holder_seen, dependency = unpack(ARGV, 4, 6)
 local redispatch, unique, limit_seen, line_seen, no_letter = unpack(ARGV, 7, 11)
@@ -85,7 +84,7 @@ end
 local deadlines, ends = KEY.deadlines, nil
 if state and not over then
   ends = tonumber(task.deadline_at or '')
-  if state == 'running' and task.timeout and not is_unasked(task) then
+  if state == 'running' and task.timeout then
     local attempt_ends = score(deadlines) or (tonumber(task.started_at or '') or now) + tonumber(task.timeout)
     ends = ends and math.min(attempt_ends, ends) or attempt_ends
   end

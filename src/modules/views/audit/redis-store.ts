@@ -196,11 +196,13 @@ export class RedisAuditStore implements AuditStore {
 
   async #unclaimedOf(confirmed: readonly [string, number][], priority: PriorityClass): Promise<UnclaimedTask[]> {
     const pipeline = this.#redis.pipeline();
-    const names = [TASK.state, TASK.capability, TASK.assigned_to, TASK.listed_in].map((field) => field.stored);
+    const names = [TASK.state, TASK.capability, TASK.assigned_to, TASK.listed_in, TASK.least_connections, TASK.requires].map((field) => field.stored);
     for (const [id] of confirmed) pipeline.hmget(this.#keys.task(id), ...names);
     const records = (await withStoreErrors(() => replies(pipeline))) as (string | null)[][];
-    return records.flatMap(([state, capability, to, list], i) => {
-      if (state !== 'ready' || typeof capability !== 'string' || list !== null) return [];
+    return records.flatMap(([state, capability, to, ...routing], i) => {
+      // Such a task waits in a list, or for a moment in the inbox of a bus-only agent.
+      const isRouted = routing.some((field) => field !== null);
+      if (state !== 'ready' || typeof capability !== 'string' || isRouted) return [];
       const agent = to ?? undefined;
       const [id, at] = confirmed[i]!;
       return [{ id, capability, priority, confirmedAt: at - RECHECK_MS, agent }];

@@ -25,7 +25,6 @@
 
 -- @include core/queue/task/common
 -- @include core/queue/task/run-indexes
--- @include core/queue/attempt/unasked
 -- @lazy core/policies/locks/task-locks
 -- @lazy core/policies/limits/limits
 -- @lazy core/queue/submit/order
@@ -86,7 +85,6 @@ for i = 4, #ARGV, 5 do
     TASK.requires,
     TASK.release,
     TASK.cached,
-    TASK.began_with,
     TASK.listed_in
   )
   local record = 0
@@ -95,7 +93,7 @@ for i = 4, #ARGV, 5 do
       task.state,
       task.priority or '',
       task.holder or '',
-      not is_unasked(task) and task.timeout or '',
+      task.timeout or '',
       task.deadline_at or '',
       task.not_before or '',
       task.in_run or '',

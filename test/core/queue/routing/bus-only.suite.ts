@@ -1,9 +1,10 @@
 // Contract tests for the listed tasks of bus-only agents, which cannot pick.
 
+import { DISPATCH_MS } from '../../../../src/core/queue/deliver/rules/outbox.js';
 import type { ReadyTask } from '../../../../src/core/queue/task/store-types.js';
-import { ASK_MS, LIST_CHECK_MS } from '../../../support/script-constants.js';
+import { LIST_CHECK_MS } from '../../../support/script-constants.js';
 import { aTask } from '../../../support/task-stage.js';
-import { BALANCED, type Fleet, LEASE_MS } from './fleet.js';
+import { BALANCED, type Fleet } from './fleet.js';
 
 const CAT = 'bus:cat';
 
@@ -13,19 +14,25 @@ export function testBusOnly(fleet: () => Fleet): void {
     fleet().pass(LIST_CHECK_MS);
     return (await fleet().tasks.due(10)).map(({ task }) => task).filter(({ isListed }) => !isListed);
   }
-  const ask = (id: string, nonce = 7) => fleet().tasks.claim({ id, holder: CAT, redelivered: false, nonce });
-  const beat = () => fleet().tasks.rescue(CAT, 5, 10, false, { holding: [], leaseMs: LEASE_MS });
+  const ask = (id: string) => fleet().tasks.claim({ id, holder: CAT, redelivered: false, nonce: 7 });
 
   describe('a bus-only agent', () => {
     beforeEach(() => fleet().join('cat', { capacity: 1 }, 0, 'bus'));
 
-    it('gets a routed task by an assignment whose message goes to its inbox', async () => {
+    it('gets a routed task as a message in its inbox, and starts it by asking', async () => {
       await fleet().submit('t', BALANCED);
-      expect(await relayed()).toMatchObject([{ id: 't', attempt: 1, assignedTo: 'cat', body: aTask('t').body }]);
+      expect(await relayed()).toMatchObject([
+        { id: 't', attempt: 1, assignedTo: 'cat', isHandedOver: true, body: aTask('t').body },
+      ]);
+      expect(await fleet().loads()).toEqual({ cat: 0 });
+      expect(await ask('t')).toMatchObject({ outcome: 'granted', attempt: 1 });
       expect(await fleet().loads()).toEqual({ cat: 1 });
-      expect(await ask('t')).toEqual({ outcome: 'held', by: CAT, first: true });
-      expect(await ask('t')).toEqual({ outcome: 'held', by: CAT });
-      expect(await ask('t', 8)).toEqual({ outcome: 'held', by: CAT, second: true });
+    });
+
+    it('gets a task for each of its free slots at once', async () => {
+      await fleet().join('cat', { capacity: 3 }, 0, 'bus');
+      for (const id of ['a', 'b', 'c', 'd']) await fleet().submit(id, BALANCED);
+      expect((await relayed()).map(({ id }) => id)).toEqual(['a', 'b', 'c']);
     });
 
     it('gets one task per free slot, most urgent first, and the next one with its settlement', async () => {
@@ -82,29 +89,25 @@ export function testBusOnly(fleet: () => Fleet): void {
       expect(await fleet().pick('ann')).toBe('t');
     });
 
-    it('loses an assigned task that it does not ask for, which uses no attempt', async () => {
+    it('loses a task that it does not ask for, which uses no attempt', async () => {
       await fleet().submit('t', BALANCED);
       await relayed();
       await fleet().join('ann');
-      fleet().pass(ASK_MS - 1);
-      expect((await beat()).rescued).toEqual([]);
-      fleet().pass(1);
-      expect((await beat()).rescued).toMatchObject([{ id: 't', attempt: 1, isListed: true }]);
+      expect(await fleet().pick('ann')).toBeUndefined();
+      fleet().pass(DISPATCH_MS);
       expect(await relayed()).toEqual([]);
       expect(await fleet().pick('ann')).toBe('t');
       expect(await fleet().tasks.find('t')).toMatchObject({ attempt: 1, failed_attempts: 0, lost_attempts: 0 });
     });
 
-    it('has the whole timeout of an assigned task from its request', async () => {
-      await fleet().submit('t', { ...BALANCED, timeoutMs: 100 });
+    it('gets no further task while it has not asked for the last one', async () => {
+      await fleet().join('cat', { capacity: 2 }, 0, 'bus');
+      await fleet().submit('first', BALANCED);
       await relayed();
-      fleet().pass(1000);
-      expect(await fleet().tasks.overdue(0, 10)).toEqual([]);
-      await ask('t');
-      fleet().pass(99);
-      expect(await fleet().tasks.overdue(0, 10)).toEqual([]);
-      fleet().pass(1);
-      expect(await fleet().tasks.overdue(0, 10)).toMatchObject([{ id: 't', cause: 'timeout' }]);
+      await fleet().submit('second', BALANCED);
+      expect(await relayed()).toEqual([]);
+      await ask('first');
+      expect(await relayed()).toMatchObject([{ id: 'second' }]);
     });
   });
 }

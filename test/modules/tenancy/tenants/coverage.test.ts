@@ -35,7 +35,7 @@ const REDIS = {
     'relays relayQuestions relayAnswer erasedEvents replies failedReplies commitMark referrers referred',
     'releases releaseCapabilities releaseRuns pinned traits kinds routes',
   ),
-  expiringWithinAMinute: words('outageWait alarm'),
+  expiringWithinAMinute: words('outageWait alarm unasked'),
   ofTheInstallation: words(
     'stalled openings queued epoch pulse limits limit busOnly declaredLimits limitDeclarations refills learned',
     'choosing instances agents leftExposed leftGuards owners offers queues beat draining health paused gates pauses',

@@ -20,6 +20,8 @@ export const LONG_QUEUE = 10_000;
  * messages.
  */
 export const SECOND_CHECK_MS = 6000;
+/** A task that was handed over to a bus-only agent is checked after this time, and then offered to others. */
+export const HANDED_OVER_MS = 4000;
 /** Messages that were published within this time of each other may be claimed in either order. */
 export const REORDER_MS = 60_000;
 /** The resolution of a score's fraction. A double has enough precision for it until the year 2109. */
