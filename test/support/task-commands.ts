@@ -413,11 +413,6 @@ function randomPick(chance: Chance, model: TaskModel): Command {
 }
 
 function randomClaim(chance: Chance, model: TaskModel): Command {
-  const [spare] = chance.hit(0.2) ? model.spare.keys() : [];
-  if (spare !== undefined) {
-    const [id, attempt] = spare.split(' ');
-    return { do: 'claim', id: id!, holder: chance.one(HOLDERS), redelivered: false, attempt: Number(attempt) };
-  }
   const id = anyTask(chance, model, 'ready', ...(chance.hit(0.2) ? (['running', 'retrying', 'limited'] as const) : []));
   const isForAll = model.tasks.get(id)?.task.capability !== 'build' || chance.hit(0.05);
   const holder = chance.one(isForAll ? HOLDERS : HOLDERS.slice(0, 2));

@@ -422,14 +422,14 @@ function openBridgeSteps(tap: Tap): Step[] {
     ['exchange.declare', (channel) => channel.assertExchange(bridge, 'fanout', { autoDelete: true, internal: true })],
     bindingStep({ exchange: bridge, queue: tap.queue, routingKey: '' }),
     ...tapSteps({ ...tap, exchange: bridge, routingKey: '' }),
-    linkStep({ exchange: tap.exchange, to: bridge, routingKey: tap.routingKey }),
+    linkStep({ exchange: tap.via ?? tap.exchange, to: bridge, routingKey: tap.routingKey }),
   ];
 }
 
 /** The bridge itself stays: deleting it would lose a message that RabbitMQ is just routing through it. */
 const closeBridgeStep = (tap: Tap): Step => [
   'exchange.unbind',
-  (channel) => channel.unbindExchange(bridgeOf(tap), tap.exchange, tap.routingKey),
+  (channel) => channel.unbindExchange(bridgeOf(tap), tap.via ?? tap.exchange, tap.routingKey),
 ];
 
 const keyOf = (binding: Binding): string => Object.values(binding).join('\0');

@@ -165,6 +165,8 @@ export interface Tap {
   readonly unless: string;
   /** The exchange that receives the copies. While it does not exist, nothing is copied. */
   readonly to: string;
+  /** If `exchange` forwards the messages to another exchange whose alternate would get those without a queue: that one. */
+  readonly via?: string;
 }
 
 export interface QueueState {

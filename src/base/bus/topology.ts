@@ -266,6 +266,7 @@ export const capabilityTaps = (prefix: string, capability: string): Tap[] =>
     routingKey: taskKey(capability, priority),
     unless: STORED_HEADER,
     to: exchangeName(prefix, 'ingest'),
+    via: deliverExchange(prefix),
   }));
 
 /**

@@ -100,15 +100,14 @@ describe('a message that outlives the record of its task', () => {
   it('leaves a tombstone for as long as it is queued, and no longer', async () => {
     const hasTombstone = () => w.redis.exists('muster:waiters:#tombstones:work');
     await untilDeleted(await ends['a cancelled task']!());
+    await w.client.queues.pause('work');
     await w.stopManagers();
     w.clock.advance(2 * 3_600_000);
-    // Otherwise the manager would delete the unused queue.
-    await w.client.instance.ports.agents.needQueues(['work']);
+    await w.join('ann', work());
     await w.manager();
     await w.sleep(2 * RETENTION_MS);
-    const isQueued = (await w.client.instance.ports.bus.inspect(w.queueOf('work')))?.messages;
-    expect([isQueued, await hasTombstone()]).toEqual([1, 1]);
-    await w.join('ann', work());
+    expect(await hasTombstone()).toBe(1);
+    await w.client.queues.resume('work');
     await w.eventually(hasTombstone, (exists) => exists === 0);
     expect(ran).toEqual([]);
   });

@@ -120,7 +120,7 @@ it.each(['deleted', 'unbound'])(
     const topology = classTopology(w.prefix, 'job', 2);
     await bus.declare(topology, 'once');
     const channel = await (await w.amqp()).createConfirmChannel();
-    await channel.bindExchange(`${w.prefix}.ingest.job.p2.bridge`, `${w.prefix}.task`, 'task.job.p2');
+    await channel.bindExchange(`${w.prefix}.ingest.job.p2.bridge`, `${w.prefix}.delay.deliver`, 'task.job.p2');
     await publish(w.client, ['a']);
     expect(await bus.inspect(w.queueOf('job'))).toMatchObject({ messages: 1 });
 

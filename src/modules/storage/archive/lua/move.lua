@@ -11,6 +11,7 @@
 -- @include core/ports/archive/marks
 -- @include common
 -- @include survey
+-- @include base/redis/lazy
 -- @lazy core/queue/timers/tombstones
 
 local steps_json = ARGV[2]
