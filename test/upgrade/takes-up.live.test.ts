@@ -60,7 +60,7 @@ describe.each(RELEASES)('the data of release %s', (release) => {
 
   it('is intact before any work starts', async () => {
     for (const { id, was } of state.tasks)
-      expect({ id, was: (await w.client.task(id))?.status ?? 'not stored' }).toEqual({ id, was });
+      expect({ id, was: (await w.client.instance.ports.tasks.find(id))?.status ?? 'not stored' }).toEqual({ id, was });
     const stored = state.tasks.filter(({ was }) => was !== 'not stored').length;
     expect((await audited()).tasks).toBe(stored);
   });

@@ -27,7 +27,7 @@ const IN_REDIS = ['body', 'task', 'once', 'once:#records', 'feed', 'journal', 'l
 const EVERYWHERE = [
   ...[...IN_REDIS, 'thread', 'thread-log', 'vote', 'session', 'answer', 'budget:costs'].map((key) => `redis ${key}`),
   'redis workflow-log:#mismatch',
-  ...['queue dlq', 'queue task', 'queue delay', 'blob'],
+  ...['queue dlq', 'queue task', 'blob'],
 ];
 const TABLES = ['journal', 'charges', 'workflows', 'workflow_log', 'workflow_submissions', 'graph_values'];
 const ARCHIVE = ['archived_trees', 'archived_runs', 'archived_chunks', 'configuration'];
