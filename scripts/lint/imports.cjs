@@ -25,7 +25,7 @@ const LAYERS = [
   ),
   // The kernel, for which kernel.cjs has further rules.
   'core/queue',
-  below('core/policies', 'releases routing breakers'),
+  below('core/policies', 'releases breakers'),
   // The registry's store also keeps what those policies know of an agent.
   below('core/registry', 'redis-store.ts live-fields.ts'),
   ...below('core', 'messaging/requests messaging/relays policies/limits policies/suspects'),

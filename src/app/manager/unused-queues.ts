@@ -15,9 +15,9 @@ import {
   plainKey,
 } from '../../base/bus/topology.js';
 import { sleep } from '../../base/time/clock.js';
-import { copyOf } from '../../core/queue/deliver/copy.js';
 import type { DeadLetterStore } from '../../core/queue/dead-letters/store.js';
 import { type AgentQueuesDeps, agentOfInbox, tapQueues, topologiesOf } from '../../core/queue/deliver/agent-queues.js';
+import { copyOf } from '../../core/queue/deliver/copy.js';
 import { withoutEnded } from '../../core/queue/deliver/parked-tasks.js';
 import type { UnneededQueues } from '../../core/registry/store.js';
 import type { TaskStore } from '../../core/stores.js';

@@ -8,8 +8,8 @@ import type { Delivery } from '../../base/bus/port.js';
 import { admit, type Entry, enlist, readEntry, waitlistFor } from '../../core/policies/backlog/waitlist/entry.js';
 import { fromWaitlist, queueOf } from '../../core/policies/backlog/waitlist/message.js';
 import { capOf, classOf } from '../../core/policies/backlog/waitlist/store.js';
-import { copyOf } from '../../core/queue/deliver/copy.js';
 import { deadLetter, isWorthRetrying } from '../../core/queue/attempt/store-message.js';
+import { copyOf } from '../../core/queue/deliver/copy.js';
 import type { Instance } from '../instance.js';
 
 /** The interval doubles from the first to the second while no task finds room, so a small cap keeps its agents busy. */

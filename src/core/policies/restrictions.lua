@@ -4,14 +4,7 @@
 local restrictions, gate_keys, release_keys
 local function is_unrestricted()
   restrictions = restrictions
-    or redis.call(
-      'EXISTS',
-      KEY.paused,
-      KEY.openBreakers,
-      KEY.releases,
-      KEY.backlogCaps,
-      KEY.waitlists
-    )
+    or redis.call('EXISTS', KEY.paused, KEY.openBreakers, KEY.releases, KEY.backlogCaps, KEY.waitlists)
   return restrictions == 0
 end
 -- Whether a capability is paused or a breaker is open. Otherwise no gate can be closed.

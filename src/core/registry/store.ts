@@ -42,7 +42,6 @@ export interface Pause {
   readonly since?: number;
 }
 
-
 export interface LeftGuard {
   readonly agent: string;
   readonly guard: UntrustedGuard;

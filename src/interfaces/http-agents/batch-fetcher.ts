@@ -3,8 +3,8 @@
 // the claim takes, since a returned message counts towards its delivery limit.
 import type { Delivery } from '../../base/bus/port.js';
 import type { PriorityClass } from '../../base/priority.js';
-import { afterPick, NO_PICKS, type PickCounts, type PickKind } from '../../core/queue/routing/pick-lists.js';
 import type { TaskQueues } from '../../core/queue/deliver/task-queues.js';
+import { afterPick, NO_PICKS, type PickCounts, type PickKind } from '../../core/queue/routing/pick-lists.js';
 import type { Turn } from '../../core/tasks/rules/turns.js';
 import type { RoundRobin } from '../../core/worker/intake/round-robin.js';
 

@@ -19,11 +19,11 @@ import { ATTEMPT_HEADER, PASSES_HEADER, REPLAY_HEADER } from '../../core/messagi
 import { POLICIES } from '../../core/policies/index.js';
 import type { Repin } from '../../core/policies/releases/pin-store.js';
 import { GRACE_MS } from '../../core/queue/attempt/grace.js';
-import { copyOf } from '../../core/queue/deliver/copy.js';
 import type { DeadLetter, TreePosition } from '../../core/queue/dead-letters/contract.js';
 import { ownHeaders, subscriptionOf, TASK_SOURCES } from '../../core/queue/dead-letters/letter.js';
 import { positionIn } from '../../core/queue/dead-letters/position.js';
 import type { Redrive, RedriveAnswer } from '../../core/queue/dead-letters/task-store.js';
+import { copyOf } from '../../core/queue/deliver/copy.js';
 import {
   type DecodedTask,
   decodeRun,

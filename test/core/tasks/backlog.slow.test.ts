@@ -211,7 +211,12 @@ if (IS_FULL_RUN)
     it('is checked in full while its oldest tasks are queued at its end', async () => {
       const ann = await fill();
       await lose(300);
-      await world.until(publishCopies(world.client, numbers(300).map((n) => `t${n}`)));
+      await world.until(
+        publishCopies(
+          world.client,
+          numbers(300).map((n) => `t${n}`),
+        ),
+      );
       await world.advance(11 * MINUTE_MS);
       expect((await checkedInTenMinutes()).size).toBe(COUNT);
       await world.until(ann.stop());

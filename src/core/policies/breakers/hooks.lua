@@ -21,7 +21,9 @@ end
 -- A breaker counts each task once. So in an outage the retries of a failing agent do not go ahead of older tasks, or the
 -- first tasks would use up their attempts before enough others have failed to open it.
 function hooks.refused(instance, route, task, via)
-  if task and via ~= 'message' and has_gates() and lazy.gates.blocks_agent(instance, task.capability) then return 'breaker' end
+  if task and via ~= 'message' and has_gates() and lazy.gates.blocks_agent(instance, task.capability) then
+    return 'breaker'
+  end
   if via == 'failing' and task.attempt and lazy.backlog.has_older(task) then return 'older' end
 end
 

@@ -1,4 +1,6 @@
 // Finds the agents that fit a task from their records, for explanations. routes.lua has the rules that the stores enforce.
+
+import { type Needs, readTags } from '../../queue/routing/names.js';
 import { type AgentRecord, offers } from '../../registry/contract.js';
 import {
   couldRun,
@@ -11,7 +13,6 @@ import {
   takesNewWork,
 } from './rules.js';
 import type { ReleaseRecord } from './store.js';
-import { type Needs, readTags } from '../../queue/routing/names.js';
 
 export interface Requirements {
   readonly capability: string;

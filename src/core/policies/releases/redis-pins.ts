@@ -2,8 +2,8 @@
 import { loadScript, type Reply } from '../../../base/redis/script.js';
 import { readyTasks } from '../../queue/task/answers.js';
 import type { TaskConnection } from '../../queue/task/connection.js';
-import { writeVersion } from './traits.js';
 import type { PinStore, RepinAnswer } from './pin-store.js';
+import { writeVersion } from './traits.js';
 
 const FOLDER = 'core/policies/releases';
 const scripts = {

@@ -38,7 +38,9 @@ function hooks.started(id, task, holder, token, unsaved, note)
 end
 
 function hooks.attempt_ended(id, task, settlement, has_run)
-  if task.seat and settlement.verdict ~= 'decline' and settlement.verdict ~= 'lose' then lazy.gates.check_now(SUSPECTS) end
+  if task.seat and settlement.verdict ~= 'decline' and settlement.verdict ~= 'lose' then
+    lazy.gates.check_now(SUSPECTS)
+  end
 end
 
 function hooks.ended(id, task, is_stopping)

@@ -137,9 +137,7 @@ local function invite(id, task)
   return true, not task.assigned_to and not is_bus_only(agent.instance) and agent.name or nil
 end
 
-local function may_start(id, task, instance)
-  return has_room(process_of(instance), id, task, true)
-end
+local function may_start(id, task, instance) return has_room(process_of(instance), id, task, true) end
 
 -- Call it for a suspect that starts.
 local function started(id, task, instance)

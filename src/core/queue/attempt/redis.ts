@@ -2,14 +2,7 @@
 
 import { batchedOn } from '../../../base/redis/in-process.js';
 import { type Argument, loadReader, loadScript, type Reply } from '../../../base/redis/script.js';
-import {
-  type Building,
-  type GrantReply,
-  grant,
-  type Released,
-  readyTasks,
-  releasedTasks,
-} from '../task/answers.js';
+import { type Building, type GrantReply, grant, type Released, readyTasks, releasedTasks } from '../task/answers.js';
 import { BATCH, type TaskConnection } from '../task/connection.js';
 import type { SettleAnswer } from '../task/store-types.js';
 import { markJson } from '../task/untrusted/rules.js';
@@ -122,7 +115,12 @@ function cachedAnswer(id: string, reply: Reply): CachedAnswer {
 
 function settleAnswer(reply: Reply): SettleAnswer {
   if (reply === 'settled') return { outcome: 'settled', ready: [], ended: [], more: false };
-  const [outcome, ready, ended, more, retryInMs, late] = reply as [SettleAnswer['outcome'], ...Released, number, number];
+  const [outcome, ready, ended, more, retryInMs, late] = reply as [
+    SettleAnswer['outcome'],
+    ...Released,
+    number,
+    number,
+  ];
   const answer: Building<SettleAnswer> = releasedTasks([ready, ended, more]);
   answer.outcome = outcome;
   if (late === 1) answer.late = true;

@@ -47,8 +47,17 @@ end
 
 local function encode_answer(changes)
   local is_plain = #changes.ready == 0 and #changes.ended == 0 and changes.more == 0
-  if changes.outcome == 'settled' and is_plain and not changes.delay_ms and not changes.is_late then return 'settled' end
-  return { changes.outcome, changes.ready, changes.ended, changes.more, changes.delay_ms or -1, changes.is_late and 1 or 0 }
+  if changes.outcome == 'settled' and is_plain and not changes.delay_ms and not changes.is_late then
+    return 'settled'
+  end
+  return {
+    changes.outcome,
+    changes.ready,
+    changes.ended,
+    changes.more,
+    changes.delay_ms or -1,
+    changes.is_late and 1 or 0,
+  }
 end
 
 local function complete(settlement, task, changes)

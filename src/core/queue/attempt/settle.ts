@@ -195,7 +195,8 @@ async function recoverSettlement(
 }
 
 /** Whether dispatchReleased() has anything to do. After most settlements it has not. */
-export const hasReleased = ({ ready, ended, more }: SettleAnswer): boolean => ready.length > 0 || ended.length > 0 || more;
+export const hasReleased = ({ ready, ended, more }: SettleAnswer): boolean =>
+  ready.length > 0 || ended.length > 0 || more;
 
 /** Dispatches the tasks that a settlement made ready. Never rejects: after a failure, managers finish the work. */
 export async function dispatchReleased(

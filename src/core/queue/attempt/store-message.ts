@@ -24,6 +24,7 @@ import { publishedTaskSpan } from '../../spans.js';
 import { type PublishedTask, publishedTask, type TaskMessage } from '../../tasks/contract.js';
 import { deadLetterMalformed } from '../dead-letters/message.js';
 import { NEVER, OutOfTurn, orderedBy } from '../deliver/arrival-order.js';
+import { copyOf } from '../deliver/copy.js';
 import { parseBody, publishedAs } from '../deliver/read-message.js';
 import { oweOutcome } from '../replies/owe.js';
 import { asksForReply } from '../replies/request.js';
@@ -33,7 +34,6 @@ import { IdempotencyConflict } from '../task/errors.js';
 import type { ReadyTask } from '../task/store-types.js';
 import type { ClaimDeps } from './claim-deps.js';
 import type { TaskToClaim } from './claimed.js';
-import { copyOf } from '../deliver/copy.js';
 
 /** How long a published task waits for a full Redis, or for a manager: one level of the delay ladder. */
 export const DEFERRED_MS = 3200;

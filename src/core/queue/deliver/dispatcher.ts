@@ -9,12 +9,7 @@ import { Memoized } from '../../../base/async/memoized.js';
 import { reportFailure, type Service } from '../../../base/async/service.js';
 import { COPY_HEADER, STORED_HEADER } from '../../../base/bus/names.js';
 import type { HeaderValue, OutgoingMessage, QueueState } from '../../../base/bus/port.js';
-import {
-  exchangeName,
-  ladderTopology,
-  taskKey,
-  taskQueue,
-} from '../../../base/bus/topology.js';
+import { exchangeName, ladderTopology, taskKey, taskQueue } from '../../../base/bus/topology.js';
 import { BrokerRefused } from '../../../base/errors/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { splitTaskId } from '../../../base/names.js';
@@ -150,7 +145,10 @@ export class Dispatcher {
       return this.#publishFailed(task, tries, error);
     }
     emitter.emit('task.dispatched', { task: task.id, capability: task.capability, exchange, routing_key: routingKey });
-    this.#confirmations.add({ ...messageOf(task, task.checks), isNew: true }, task.isHandedOver ? HANDED_OVER_MS : undefined);
+    this.#confirmations.add(
+      { ...messageOf(task, task.checks), isNew: true },
+      task.isHandedOver ? HANDED_OVER_MS : undefined,
+    );
   }
 
   /** Gives the task up, schedules another try, or throws, which leaves the task to the relays. */

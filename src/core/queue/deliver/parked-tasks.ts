@@ -19,12 +19,12 @@ import { NAME_PATTERN, TASK_ID_PATTERN } from '../../../base/names.js';
 import { type PriorityClass, priorityInput, toClass } from '../../../base/priority.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import { isFinal, type Task } from '../../tasks/contract.js';
-import { copyOf } from './copy.js';
 import { asksForReply } from '../replies/request.js';
 import { NO_LIMITS } from '../submit/prepare.js';
 import type { QueueStore } from '../task/store.js';
 import type { ReadyTask } from '../task/store-types.js';
 import { type AgentQueuesDeps, needQueues, topologiesOf } from './agent-queues.js';
+import { copyOf } from './copy.js';
 import { type DecodedTask, decodeTask } from './read-message.js';
 import { unpack } from './release-0.6/unpack.js';
 

@@ -21,7 +21,9 @@ local function waiting_route(id, task)
   return (not is_shared or task.least_connections and not task.assigned_to) and route
 end
 
-local function list_of(id, task) return waiting_route(id, task) or task.assigned_to and own_list(task.assigned_to) or task.capability end
+local function list_of(id, task)
+  return waiting_route(id, task) or task.assigned_to and own_list(task.assigned_to) or task.capability
+end
 
 -- Whether RabbitMQ has an unclaimed message for the next attempt. A redrive or a change of priority makes one obsolete.
 local function has_message(task)
@@ -30,7 +32,11 @@ end
 
 -- Managers run the tasks of a few capabilities (task/rules/of-managers.ts), and read only queues.
 local function is_of_managers(task)
-  return is_listed_in('approval callback inbox notify trigger', string.match(task.capability, '^muster%-(.+)') or '', ' ')
+  return is_listed_in(
+    'approval callback inbox notify trigger',
+    string.match(task.capability, '^muster%-(.+)') or '',
+    ' '
+  )
 end
 
 -- Encodes a ready task for `readyTask` in task/answers.ts. Redis sends only the positions of a table, so scripts use its

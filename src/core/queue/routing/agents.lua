@@ -139,7 +139,9 @@ function refusal(instance, id, task, via)
   local reason = unavailability(instance, via)
   if reason then return reason end
   local address, route = task.assigned_to, required_route(id, task)
-  if address and not is_addressee(instance, address) or route and not has_traits(instance, route) then return 'unfit' end
+  if address and not is_addressee(instance, address) or route and not has_traits(instance, route) then
+    return 'unfit'
+  end
   reason = policies.refused(instance, route, task, via)
   if reason then return reason end
   if task.least_connections and not address and condition_of(instance).is_unhealthy then return 'unhealthy' end

@@ -129,7 +129,8 @@ local function lists_of(instance, agent, capabilities)
   for _, capability in ipairs(capabilities) do
     is_offered[capability] = true
   end
-  local found, name = shared_lists(instance, function(capability) return is_offered[capability] end), lazy.agents.name_of(instance)
+  local found, name =
+    shared_lists(instance, function(capability) return is_offered[capability] end), lazy.agents.name_of(instance)
   table.insert(found, 1, own_list(agent))
   if name and name ~= agent then table.insert(found, 2, own_list(name)) end
   return found

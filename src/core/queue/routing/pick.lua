@@ -29,7 +29,8 @@ local function scope_of(holder, agent, failing, capabilities)
     for capability in string.gmatch(capabilities, '%S+') do
       offered[#offered + 1] = capability
     end
-    scopes[name] = { holder = holder, failing = failing, lists = lazy.lists.lists_of(holder, agent, offered), skipped = {} }
+    scopes[name] =
+      { holder = holder, failing = failing, lists = lazy.lists.lists_of(holder, agent, offered), skipped = {} }
   end
   return scopes[name]
 end
@@ -43,7 +44,8 @@ local function first_listed(scope, band)
     local offset = scope.skipped[own_part] or 0
     if offset < MAX_SKIPPED then
       local key = KEY.pickList(name)
-      local first, score = unpack(redis.call('ZRANGEBYSCORE', key, least, greatest, 'WITHSCORES', 'LIMIT', digits(offset), '1'))
+      local first, score =
+        unpack(redis.call('ZRANGEBYSCORE', key, least, greatest, 'WITHSCORES', 'LIMIT', digits(offset), '1'))
       if not first then scope.skipped[own_part] = MAX_SKIPPED end
       if first and (not id or tonumber(score) < oldest) then
         id, list, part, oldest = first, name, own_part, tonumber(score)

@@ -17,7 +17,10 @@ export async function countPicks({ ports, taskCommands, emitter }: PickDeps, sco
 }
 
 /** Claims the first task of a band in the agent's lists, if there is one. */
-export async function pickTask({ ports, taskCommands }: PickDeps, request: PickRequest): Promise<ClaimedTask | undefined> {
+export async function pickTask(
+  { ports, taskCommands }: PickDeps,
+  request: PickRequest,
+): Promise<ClaimedTask | undefined> {
   const { task, ready } = await ports.tasks.pick(request);
   taskCommands.release(ready);
   return task && assignedTask(task);

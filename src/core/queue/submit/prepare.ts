@@ -20,8 +20,8 @@ import {
   type TaskMessage,
   taskMessage,
 } from '../../tasks/contract.js';
-import { writeTags } from '../routing/names.js';
 import type { Draft, Policies } from '../policy.js';
+import { writeTags } from '../routing/names.js';
 import { exemptBytes, INHERITED, type Inherited, lineageOf } from '../task/lineage.js';
 import { keyOfTenant } from './confine.js';
 import { validateRun } from './rules/graph.js';

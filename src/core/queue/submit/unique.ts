@@ -60,7 +60,10 @@ function debounceScope(message: TaskMessage, policies: Policies): string {
       read_by: message.untrusted?.read_by,
       ...tiesToTree(message),
     },
-    needs: Object.assign({ order_key, assigned_to, requires: message.requires?.toSorted() }, ...policies.map((policy) => policy.needs?.(message))),
+    needs: Object.assign(
+      { order_key, assigned_to, requires: message.requires?.toSorted() },
+      ...policies.map((policy) => policy.needs?.(message)),
+    ),
   });
 }
 

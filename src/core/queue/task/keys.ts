@@ -277,10 +277,12 @@ export const queueFields = {
   token: usual(number('k', 'token of its latest attempt; changes with an older token are rejected')),
   holder: usual(text('h', 'instance that runs it, or ran it last')),
   renewed_at: time('mr', 'ms when its bus-only agent last listed it or asked for it again'),
-  queued_for: usual(number(
-    'mq',
-    'attempt for which RabbitMQ has a message from its publisher, or from before a pause; 0: a confirm may follow',
-  )),
+  queued_for: usual(
+    number(
+      'mq',
+      'attempt for which RabbitMQ has a message from its publisher, or from before a pause; 0: a confirm may follow',
+    ),
+  ),
   began_with: text('mb', 'for a bus-only agent: token of the attempt, and the copy of the message it started from'),
   failed_attempts: number('f', 'attempts that failed'),
   lost_attempts: number('l', 'attempts whose agent was lost'),

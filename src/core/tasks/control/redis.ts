@@ -3,7 +3,7 @@
 import type { PriorityClass } from '../../../base/priority.js';
 import { loadScript, type Reply } from '../../../base/redis/script.js';
 import { asSelected } from '../../queue/graph/cancellation/redis.js';
-import { readyTask, readyTasks } from '../../queue/task/answers.js';
+import { readyTasks } from '../../queue/task/answers.js';
 import type { TaskConnection } from '../../queue/task/connection.js';
 import { answerFields } from '../rules/approvals.js';
 import type { ApprovalAnswered, BacklogAnswer, PriorityAnswer, TaskControlStore } from './store.js';

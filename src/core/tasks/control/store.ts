@@ -2,7 +2,7 @@
 
 import type { PriorityClass } from '../../../base/priority.js';
 import type { AsSelected } from '../../queue/graph/cancellation/store.js';
-import type { ApprovalAnswer, ReadyTask, SettleAnswer } from '../../queue/task/store-types.js';
+import type { ApprovalAnswer, ReadyTask } from '../../queue/task/store-types.js';
 
 export interface TaskMove extends AsSelected {
   readonly id: string;

@@ -11,8 +11,8 @@
 import { InFlightMap } from '../../../base/async/in-flight-map.js';
 import type { Delivery } from '../../../base/bus/port.js';
 import type { PriorityClass } from '../../../base/priority.js';
-import type { PickKind } from '../../queue/routing/pick-lists.js';
 import type { ClaimedTask } from '../../queue/attempt/claimed.js';
+import type { PickKind } from '../../queue/routing/pick-lists.js';
 import type { Turn } from '../../tasks/rules/turns.js';
 import type { Attempt } from '../attempt/attempt.js';
 

@@ -59,5 +59,9 @@ export function chooseNext({ turns, isOwnNext }: Order, supply: Supply): Choice 
   const isSameNext = turn.isStarted || isOwnNext[priority] !== isOwn;
   // The other classes do not compete for a reserved slot, and keep their place in the order.
   const after = unreserved > 0 ? turn.after : { ...turn.after, classes: turns.classes };
-  return { turn, source, order: { turns: after, isOwnNext: isSameNext ? isOwnNext : isOwnNext.with(priority, !isOwn) } };
+  return {
+    turn,
+    source,
+    order: { turns: after, isOwnNext: isSameNext ? isOwnNext : isOwnNext.with(priority, !isOwn) },
+  };
 }

@@ -6,8 +6,8 @@ import type { Delivery } from '../../../base/bus/port.js';
 import { inboxQueue, taskQueue } from '../../../base/bus/topology.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { PRIORITY_CLASSES, type PriorityClass, toClass } from '../../../base/priority.js';
-import { NO_PICKS, type PickCounts, type PickKind } from '../../queue/routing/pick-lists.js';
 import { decodeTask } from '../../queue/deliver/read-message.js';
+import { NO_PICKS, type PickCounts, type PickKind } from '../../queue/routing/pick-lists.js';
 import { NEW_TURNS, nextTurn, type Turn, type Turns, withTurnRestored } from '../../tasks/rules/turns.js';
 
 export interface Source {
@@ -47,9 +47,7 @@ export class RoundRobin {
       const turn = nextTurn(this.#turns, (queues.picks ?? NO_PICKS).started, others);
       if (turn === undefined && skipped.length > 0) throw skipped.at(-1);
       if (turn === undefined) return undefined;
-      const found = turn.isStarted
-        ? queues.pick!('started', turn)
-        : await this.#getNew(queues, turn, paused, skipped);
+      const found = turn.isStarted ? queues.pick!('started', turn) : await this.#getNew(queues, turn, paused, skipped);
       if (found !== undefined) {
         this.#turns = turn.after;
         return found;

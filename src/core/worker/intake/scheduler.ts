@@ -6,8 +6,8 @@ import { EventEmitter } from 'node:events';
 import { COPY_HEADER } from '../../../base/bus/names.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import { type Cancel, type Clock, isSubmittedBefore } from '../../../base/time/clock.js';
-import type { PickCounts } from '../../queue/routing/pick-lists.js';
 import { isNearDeliveryLimit, isRoutable } from '../../queue/deliver/task-queues.js';
+import type { PickCounts } from '../../queue/routing/pick-lists.js';
 import { withTurnRestored } from '../../tasks/rules/turns.js';
 import type { LocalTasks, LocalWork } from './local-tasks.js';
 import { chooseNext, NEW_ORDER, type Order, type Supply } from './lookahead.js';
@@ -282,7 +282,9 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
       started: this.#own.started(),
       own: this.#own.unstarted(),
       // An assigned task is usually newer than those in the queues, which then go first.
-      buffered: this.#buffers.map((buffer, priority) => (backlog[priority] ? buffer.filter(isFromQueue) : buffer).length),
+      buffered: this.#buffers.map(
+        (buffer, priority) => (backlog[priority] ? buffer.filter(isFromQueue) : buffer).length,
+      ),
       backlog,
       expected: this.#expected?.classes,
       free: this.slots.freeFor(0) + soon,

@@ -6,8 +6,8 @@
 import { fleetBreaker, inRelease } from '../../../core/policies/breakers/rules.js';
 import type { Amounts } from '../../../core/policies/budgets/contract.js';
 import { addAmounts } from '../../../core/policies/costs/rules.js';
-import type { Ranked } from '../../../core/policies/releases/rules.js';
 import { draw } from '../../../core/policies/releases/draw.js';
+import type { Ranked } from '../../../core/policies/releases/rules.js';
 import type { TaskCursor } from '../../../core/queue/task/lookup.js';
 import { hasUndoKey } from '../../../core/queue/task/rules/of-workflow.js';
 import type { CoreStores } from '../../../core/stores.js';

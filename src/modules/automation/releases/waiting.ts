@@ -1,9 +1,9 @@
 // Finds the releases that waiting and delayed tasks need, although the tasks are not pinned to them.
 import { isDeepStrictEqual } from 'node:util';
 import type { BacklogGroup } from '../../../core/policies/backlog/groups.js';
+import { hasRejected, sharesOfNewWork } from '../../../core/policies/releases/fitting.js';
 import { couldRun, isReady, recordOf, releaseOf } from '../../../core/policies/releases/rules.js';
 import type { ReleaseRecord } from '../../../core/policies/releases/store.js';
-import { hasRejected, sharesOfNewWork } from '../../../core/policies/releases/fitting.js';
 import type { TaskCursor } from '../../../core/queue/task/lookup.js';
 import { type AgentRecord, isProcessOf } from '../../../core/registry/contract.js';
 import type { CoreStores } from '../../../core/stores.js';

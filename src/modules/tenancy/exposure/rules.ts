@@ -1,8 +1,8 @@
 // Decides which capabilities are exposed, who owns a task, and what its owner is told.
 import { digestOf } from '../../../base/json/digest.js';
 import type { Amounts } from '../../../core/policies/budgets/contract.js';
-import { type Ranked, rankedAs } from '../../../core/policies/releases/rules.js';
 import { fittingAgents } from '../../../core/policies/releases/fitting.js';
+import { type Ranked, rankedAs } from '../../../core/policies/releases/rules.js';
 import {
   CALLER_LABEL,
   type Detail,

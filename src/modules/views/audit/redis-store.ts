@@ -196,7 +196,14 @@ export class RedisAuditStore implements AuditStore {
 
   async #unclaimedOf(confirmed: readonly [string, number][], priority: PriorityClass): Promise<UnclaimedTask[]> {
     const pipeline = this.#redis.pipeline();
-    const names = [TASK.state, TASK.capability, TASK.assigned_to, TASK.listed_in, TASK.least_connections, TASK.requires].map((field) => field.stored);
+    const names = [
+      TASK.state,
+      TASK.capability,
+      TASK.assigned_to,
+      TASK.listed_in,
+      TASK.least_connections,
+      TASK.requires,
+    ].map((field) => field.stored);
     for (const [id] of confirmed) pipeline.hmget(this.#keys.task(id), ...names);
     const records = (await withStoreErrors(() => replies(pipeline))) as (string | null)[][];
     return records.flatMap(([state, capability, to, ...routing], i) => {

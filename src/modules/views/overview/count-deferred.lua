@@ -42,9 +42,7 @@ local function count_ready(key, min, max)
   left = left - #ids
 end
 
-local function count_started(list, class)
-  count_ready(KEY.pickList(list), band_range(pick_band(class, true)))
-end
+local function count_started(list, class) count_ready(KEY.pickList(list), band_range(pick_band(class, true))) end
 
 -- A deferred task has started, so it is in a pick list unless a gate withholds it. A backlog of new tasks is not read.
 for _, name in ipairs(redis.call('ZRANGE', KEY.backlogGroups, '-', '(~', 'BYLEX', 'LIMIT', 0, limit)) do

@@ -3,10 +3,10 @@
 import { sum } from '../../../base/counts.js';
 import { toClass } from '../../../base/priority.js';
 import type { QueuedTasks } from '../../../core/policies/backlog/groups.js';
-import type { Ranked } from '../../../core/policies/releases/rules.js';
 import { fittingAgents, requirementsOf } from '../../../core/policies/releases/fitting.js';
-import { readTags } from '../../../core/queue/routing/names.js';
+import type { Ranked } from '../../../core/policies/releases/rules.js';
 import type { AttemptStore } from '../../../core/queue/attempt/store.js';
+import { readTags } from '../../../core/queue/routing/names.js';
 import type { TaskCursor, TaskLookup } from '../../../core/queue/task/lookup.js';
 import type { AgentRecord } from '../../../core/registry/contract.js';
 import type { CoreReader } from '../../../core/stores.js';

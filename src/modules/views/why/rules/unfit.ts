@@ -2,8 +2,8 @@
 // why.ts.
 
 import { count, list } from '../../../../base/wording.js';
-import type { Ranked } from '../../../../core/policies/releases/rules.js';
 import { fittingAgents, missingTags, requirementsOf } from '../../../../core/policies/releases/fitting.js';
+import type { Ranked } from '../../../../core/policies/releases/rules.js';
 import { type AgentRecord, isProcessOf, offers } from '../../../../core/registry/contract.js';
 import {
   type Cause,
