@@ -6,12 +6,12 @@ const TASK_STORE = 'core/tasks/redis-store.live.test.ts';
 
 module.exports = {
   G1: {
-    effect: 'A retry whose message the broker has lost is never dispatched again',
+    effect: 'A retry whose delay has passed never becomes ready',
     file: 'src/core/queue/timers/release.lua',
-    correct: "redis.call('ZADD', KEY.ready(task.priority), is_sent and now + 0.5 or now, id)",
-    faulty: "if not is_sent then redis.call('ZADD', KEY.ready(task.priority), now, id) end",
+    correct: "if task.state == 'scheduled' or task.state == 'retrying' then",
+    faulty: "if task.state == 'scheduled' then",
     test: TASK_STORE,
-    title: 'hands a retry to the relay',
+    title: 'grants no claim of a retry until',
   },
   G2: {
     effect: 'A manager reclaims the tasks of an agent that has just renewed its lease',

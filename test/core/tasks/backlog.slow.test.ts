@@ -142,11 +142,14 @@ it('a published task that is stored late does not make the tasks behind it look 
   await world.until(ann.stop());
 });
 
-it('addressed tasks keep one message each, although their inbox expires them every five minutes', async () => {
+it('addressed tasks that expire in their inbox get no further message, and run once', async () => {
   const ann = await startDrained();
   await world.until(Promise.all(numbers(20).map((n) => publish(n, 'muster.agent', 'ann'))));
-  await world.advance(3 * HOUR_MS + MINUTE_MS);
-  expect(await queued('muster.inbox.ann')).toBe(20);
+  await world.advance(20 * MINUTE_MS);
+  expect(await queued('muster.inbox.ann')).toBe(0);
+  await world.until(ports().agents.setDraining('ann', false));
+  await world.advance(MINUTE_MS);
+  expect(ran).toEqual(numbers(20));
   await world.until(ann.stop());
 });
 

@@ -115,15 +115,16 @@ it('agents of one process run one suspect at a time', async () => {
   const work = capability(CAPABILITY).handle(() => new Promise<void>((resolve) => finish.push(resolve)));
   const agents = await fleet.until(Promise.all(['ann', 'ben'].map((id) => agent(id, work).start(fleet.client))));
   const tasks = [await submit({ assignedTo: 'ann' }), await submit({ assignedTo: 'ben' })];
-  const finishAll = async (): Promise<void> => {
-    for (const resolve of finish.splice(0)) resolve();
+  const finishAll = async (running = finish.splice(0)): Promise<void> => {
+    for (const resolve of running) resolve();
     await fleet.advance(3000);
   };
   await fleet.advance(1000);
   for (let loss = 0; loss < 2; loss++) {
-    expect(finish).toHaveLength(2);
+    const lost = finish.splice(0);
+    expect(lost).toHaveLength(2);
     for (const { id } of tasks) await loseAgentOf(id);
-    await finishAll();
+    await finishAll(lost);
   }
   for (const _ of tasks) {
     expect(finish).toHaveLength(1);

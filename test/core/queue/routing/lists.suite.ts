@@ -77,14 +77,12 @@ export function testLists(fleet: () => Fleet): void {
       expect([await fleet().pick('ann'), await fleet().pick('ann')]).toEqual(['a', 'b']);
     });
 
-    it('is published again if it has no address and its message is gone', async () => {
+    it('moves to the list of its capability if it has no address and its message is gone', async () => {
       await fleet().submit('t');
       await fleet().tasks.dispatched([{ id: 't', priority: 2 }], 600_000);
       await fleet().tasks.messageGone('t');
-      expect(await fleet().tasks.due(10)).toMatchObject([
-        { task: { id: 't', body: aTask('t').body }, confirmed: false },
-      ]);
-      expect(await fleet().counts('ann')).toEqual(NO_PICKS);
+      expect(await fleet().tasks.due(10)).toEqual([]);
+      expect(await fleet().pick('ann')).toBe('t');
     });
 
     it('is not listed by a shelved copy of its message after it has started', async () => {
