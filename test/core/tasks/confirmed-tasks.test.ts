@@ -99,14 +99,19 @@ describe('a message that outlives the record of its task', () => {
 
   it('leaves a tombstone for as long as it is queued, and no longer', async () => {
     const hasTombstone = () => w.redis.exists('muster:waiters:#tombstones:work');
-    await untilDeleted(await ends['a cancelled task']!());
+    await w.join('ann', work());
     await w.client.queues.pause('work');
+    await w.sleep(RETENTION_MS);
+    await publish('gone');
+    await w.client.cancel('gone');
+    await untilDeleted('gone');
     await w.stopManagers();
     w.clock.advance(2 * 3_600_000);
-    await w.join('ann', work());
+    await w.sleep(RETENTION_MS);
     await w.manager();
     await w.sleep(2 * RETENTION_MS);
-    expect(await hasTombstone()).toBe(1);
+    const queued = (await w.client.instance.ports.bus.inspect(w.queueOf('work')))?.messages;
+    expect([queued, await hasTombstone()]).toEqual([1, 1]);
     await w.client.queues.resume('work');
     await w.eventually(hasTombstone, (exists) => exists === 0);
     expect(ran).toEqual([]);
