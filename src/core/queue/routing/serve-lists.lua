@@ -1,32 +1,26 @@
 -- Brings waiting entries of lists to the agents that have a free slot. A lazy module, used as lazy.serve_lists.
 --
--- Most agents are only notified, and pick. A bus-only agent reads nothing but RabbitMQ, so a task leaves its list for it.
--- The task gets a message if its queue or inbox leads to a suitable agent. Otherwise it is assigned to the agent, whose
--- inbox gets the message, so that it occupies a slot and is taken back if the agent does not ask for it.
+-- Most agents are only notified, and pick. A bus-only agent reads nothing but RabbitMQ, so a task leaves its list for it,
+-- and gets a message. If the task's queue could deliver that to an unsuitable agent, it goes to the inbox of this one.
+-- The task then returns to its list unless the agent asks for it soon (due.lua).
 
--- @include core/queue/attempt/start
--- @include core/queue/attempt/unasked
+-- @include core/queue/task/common
 
 local LISTS_PER_CALL = 50
 
-local function needs_assignment(task, agent)
+local function needs_inbox(task, agent)
   local avoids_holder = (task.failed_on or task.lost_attempts) and task.holder ~= agent.instance
   return is_route(task.listed_in) or avoids_holder and not task.assigned_to
 end
 
-local function hand_over(id, task, agent, is_assigned, ready)
+local function hand_over(id, task, agent, uses_inbox, ready)
   lazy.balance.taking(agent, id, task)
   unlist(id, task)
-  local described = describe(id, task)
-  if not is_assigned then
-    redis.call('ZADD', KEY.ready(task.priority), digits(now + DISPATCH_MS), id)
-  elseif start_or_wait(id, task, agent.instance, ready) then
-    await_request(id, task)
-    address_to(described, agent.name)
-  else
-    return
-  end
-  ready[#ready + 1] = described
+  redis.call('ZADD', KEY.ready(task.priority), digits(now + DISPATCH_MS), id)
+  ready[#ready + 1] = describe(id, task)
+  if not uses_inbox then return end
+  address_to(ready[#ready], agent.name)
+  lazy.balance.await_request(agent, id)
 end
 
 local function bus_only_last(agent) return is_bus_only(agent.instance) and 1 or 0 end
@@ -41,6 +35,34 @@ local function queue_for_busy(id, task, ready)
   return true
 end
 
+local served_lists = {}
+-- The lists from which the store serves an agent. Other agents than bus-only ones are notified of their own list anyway.
+local function lists_for(instance, name)
+  if served_lists[instance] then return served_lists[instance] end
+  local function offers(capability) return redis.call('HEXISTS', KEY.offers(capability), name) == 1 end
+  local lists = lazy.lists.shared_lists(instance, offers)
+  if is_bus_only(instance) then table.insert(lists, 1, own_list(name)) end
+  served_lists[instance] = lists
+  return lists
+end
+
+-- What a pick would give a bus-only agent: this task, unless another of its lists begins with one that goes before it.
+-- -> its id and its record
+local function first_for(agent, id, task)
+  local own = task.listed_in
+  local least = redis.call('ZSCORE', KEY.pickList(own), id)
+  for _, list in ipairs(lists_for(agent.instance, agent.name)) do
+    local first = list ~= own
+      and redis.call('ZRANGEBYSCORE', KEY.pickList(list), '-inf', '(' .. least, 'WITHSCORES', 'LIMIT', '0', '1')
+    local other = first and first[1] and read_task(first[1])
+    local is_current = other and other.listed_in == list and other.state == 'ready'
+    if is_current and not lazy.agents.refusal(agent.instance, first[1], other, 'choice') then
+      id, task, least = first[1], other, first[2]
+    end
+  end
+  return id, task
+end
+
 -- -> whether the task has found a free slot
 local function offer(id, task, ready)
   local passed = {}
@@ -48,16 +70,18 @@ local function offer(id, task, ready)
     local agent = lazy.lists.free_agent(id, task, true, passed)
     if not agent then return false end
     if is_bus_only(agent.instance) then
-      hand_over(id, task, agent, needs_assignment(task, agent), ready)
-      return true
+      local first_id, first = first_for(agent, id, task)
+      hand_over(first_id, first, agent, needs_inbox(first, agent), ready)
+      if first_id == id then return true end
+    else
+      lazy.lists.wake(agent.instance)
+      if not lazy.balance.is_overdue(task) then
+        lazy.balance.occupy(agent)
+        return true
+      end
+      -- The agent has had its time, so the others learn of the task too.
+      passed[agent.instance] = true
     end
-    lazy.lists.wake(agent.instance)
-    if not lazy.balance.is_overdue(task) then
-      lazy.balance.occupy(agent)
-      return true
-    end
-    -- The agent has had its time, so the others learn of the task too.
-    passed[agent.instance] = true
   end
 end
 
@@ -99,10 +123,7 @@ end
 local function serve_agent(instance, ready)
   local name = lazy.agents.name_of(instance)
   if not name then return end
-  local function offers(capability) return redis.call('HEXISTS', KEY.offers(capability), name) == 1 end
-  local lists = lazy.lists.shared_lists(instance, offers)
-  if is_bus_only(instance) then table.insert(lists, 1, own_list(name)) end
-  for _, list in ipairs(lists) do
+  for _, list in ipairs(lists_for(instance, name)) do
     if redis.call('EXISTS', KEY.pickList(list)) == 0 then
       redis.call('ZREM', KEY.routes, list)
     elseif is_bus_only(instance) then
