@@ -1,18 +1,13 @@
 // Published tasks under faults, on virtual time. `npm run sim -- --published` runs more seeds.
 
-import { simulate, type Tampering } from '../../src/interfaces/testing/simulation/simulate.js';
+import type { Tampering } from '../../src/interfaces/testing/simulation/simulate.js';
 import { caseCount, testSeeds } from '../support/seeds.js';
+import { brokenRules } from './checked-plan.js';
 import { publishedPlan } from './publishers.js';
 import { inLua, inSubmissions } from './tampering.js';
 
-async function brokenRules(seed: number, tampering?: Tampering): Promise<string[]> {
-  const plan = publishedPlan(seed);
-  const { violations, history } = await simulate(plan, tampering);
-  return [...violations, ...plan.check(history)].map(({ rule }) => rule);
-}
-
 it.each(testSeeds(caseCount(15)))('a confirmed task is ordered, visible, and ends once (seed %i)', async (seed) => {
-  expect(await brokenRules(seed)).toEqual([]);
+  expect(await brokenRules(publishedPlan(seed))).toEqual([]);
 });
 
 const withoutCounts: Tampering = {
@@ -26,6 +21,6 @@ it.each<[string, Tampering]>([
   ['stored once', inLua('review', ['lazy.tombstones.add(id)', ''])],
 ])("the check '%s' detects its bug", async (rule, tampering) => {
   const found: string[] = [];
-  for (let seed = 1; seed <= 40 && !found.includes(rule); seed++) found.push(...(await brokenRules(seed, tampering)));
+  for (let seed = 1; seed <= 40 && !found.includes(rule); seed++) found.push(...(await brokenRules(publishedPlan(seed), tampering)));
   expect(found).toContain(rule);
 });

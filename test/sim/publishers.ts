@@ -8,8 +8,9 @@ import { drawFaults, FAULT_KINDS } from '../../src/interfaces/testing/simulation
 import type { Self } from '../../src/interfaces/testing/simulation/fleet.js';
 import type { History } from '../../src/interfaces/testing/simulation/history.js';
 import { Chance } from '../../src/interfaces/testing/simulation/seeded-random.js';
-import type { Operation, SimulationPlan } from '../../src/interfaces/testing/simulation/simulate.js';
+import type { Operation } from '../../src/interfaces/testing/simulation/simulate.js';
 import { NO_LATENCY } from '../../src/interfaces/testing/simulation/wire.js';
+import type { CheckedPlan } from './checked-plan.js';
 
 const CAPABILITIES = ['read', 'write'];
 /** AMQP delivers the messages of one channel in order. An agent that is gone would leave 'slow' without one. */
@@ -129,12 +130,7 @@ const bindAuditQueue: Pick<Operation, 'text' | 'perform'> = {
   },
 };
 
-export interface PublishedPlan extends SimulationPlan {
-  /** The violations that only these plans can show. Simulate a plan only once. */
-  check(history: History): Violation[];
-}
-
-export function publishedPlan(seed: number): PublishedPlan {
+export function publishedPlan(seed: number): CheckedPlan {
   const chance = Chance.of(seed, 'published');
   const seen = new Observations();
   const untilMs = chance.one([1500, 4000]);

@@ -1,20 +1,15 @@
-// `npm run sim -- [--seeds N] [--from S] [--rewind] [--locks] [--workflows] [--published] [--seed S] [--story]`:
-// runs any number of simulations outside the tests.
+// `npm run sim -- [--seeds N] [--from S] [--rewind] [--locks] [--workflows] [--published] [--priorities]
+// [--seed S] [--story]`: runs any number of simulations outside the tests.
 import { parseArgs } from 'node:util';
 import { tell } from '../../src/interfaces/testing/simulation/failure-text.js';
 import { digestOf } from '../../src/interfaces/testing/simulation/history.js';
 import { shrink } from '../../src/interfaces/testing/simulation/shrink.js';
-import {
-  type SimulationPlan,
-  type SimulationReport,
-  simulate,
-} from '../../src/interfaces/testing/simulation/simulate.js';
+import { type CheckedPlan, simulateAndCheck } from './checked-plan.js';
 import { lockPlan, type Seen } from './lockers.js';
 import { planOf } from './plan.js';
-import { type PublishedPlan, publishedPlan } from './publishers.js';
+import { priorityPlan } from './priorities.js';
+import { publishedPlan } from './publishers.js';
 import { type Travels, tripPlan } from './travellers.js';
-
-// As in the tests.
 
 const { values } = parseArgs({
   options: {
@@ -29,37 +24,32 @@ const { values } = parseArgs({
     workflows: { type: 'boolean', default: false },
     /** Other programs publish all tasks. */
     published: { type: 'boolean', default: false },
+    /** Tasks have random priorities and routes. */
+    priorities: { type: 'boolean', default: false },
   },
 });
 const say = (text: string): void => void process.stdout.write(`${text}\n`);
 const seen: Seen = { held: 0, refused: 0, collisions: [] };
 const travels: Travels = { ran: 0, ended: 0, wrong: seen.collisions };
-function plan(seed: number): SimulationPlan {
+function plan(seed: number): CheckedPlan {
+  if (values.priorities) return priorityPlan(seed);
   if (values.published) return publishedPlan(seed);
   if (values.workflows) return tripPlan(seed, travels);
   return values.locks ? lockPlan(seed, seen, values.rewind) : planOf(seed, { rewind: values.rewind });
 }
-const options = (['rewind', 'locks', 'workflows', 'published'] as const)
+const options = (['rewind', 'locks', 'workflows', 'published', 'priorities'] as const)
   .map((name) => (values[name] ? ` --${name}` : ''))
   .join('');
 const again = (seed: number): string => `npm run sim -- --seed ${seed}${options} --story`;
 const rejections: unknown[] = [];
 process.on('unhandledRejection', (error) => rejections.push(error));
 
-/** Also applies the plan's own checks. */
-async function simulateAndCheck(
-  drawn: SimulationPlan & Partial<Pick<PublishedPlan, 'check'>>,
-): Promise<SimulationReport> {
-  const report = await simulate(drawn);
-  return { ...report, violations: [...report.violations, ...(drawn.check?.(report.history) ?? [])] };
-}
-
 async function tellOne(seed: number): Promise<number> {
   const drawn = plan(seed);
   const report = await simulateAndCheck(drawn);
   const failed = report.violations.length > 0;
   // shrink() does not know the checks of a plan.
-  const shrinks = failed && !values.published;
+  const shrinks = failed && drawn.check === undefined;
   const { plan: told, report: of, tries } = shrinks ? await shrink(drawn) : { plan: drawn, report, tries: 1 };
   for (const collision of seen.collisions) say(collision);
   say(failed || values.story ? tell(told, of, again(seed)) : `Seed ${seed} keeps every promise.`);

@@ -147,7 +147,7 @@ export const carryOut = async (tasks: LiveTasks, given: Command): Promise<unknow
 
 async function submitPart({ redis, keys, clock }: LiveTasks, run: NewRun, context: SubmitContext, part: RunPart) {
   const head = runHead(run, context, { mode: part.first ? 'new' : 'more', last: part.last, total: part.total });
-  const args = [keys.prefix, clock.now(), RETENTION_MS, ...head, ...chunkRun(run.tasks, POLICIES)[0]!];
+  const args = [keys.prefix, clock.now(), RETENTION_MS, ...head, ...chunkRun(run, POLICIES)[0]!];
   const [outcome, detail] = (await runScript(redis, taskScriptNamed('submit-run')!, args)) as Reply[];
   return outcome === 'accepted' ? { outcome, ready: readyTasks(detail!) } : { outcome, detail };
 }

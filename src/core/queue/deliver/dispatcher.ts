@@ -1,5 +1,5 @@
-// Unless it is listed or assigned, a task that has become ready in Redis needs a message before an agent can find it, and no transaction covers both
-// servers. The dispatcher publishes the message, and then records the publisher confirm in the store.
+// Unless it is listed or assigned, a task that has become ready in Redis needs a message before an agent can find it,
+// and no transaction covers both servers. The dispatcher publishes the message, and then records the publisher confirm.
 //
 // After a crash between the two steps the task is republished, and the claim drops the duplicate. A task that cannot be
 // published stays due in the store, and a manager's relay (relay.ts) publishes it later.
@@ -57,9 +57,12 @@ export class Dispatcher {
     this.#confirmations = new Confirmations(deps);
   }
 
-  /** Starts publishing and returns immediately. Failures are emitted as events and retried here or by a relay. */
+  /**
+   * Starts publishing, most urgent class first, and returns immediately. Failures are emitted as events and retried here
+   * or by a relay.
+   */
   dispatch(tasks: readonly Sending[], tries = 0): void {
-    for (const task of tasks) {
+    for (const task of tasks.length > 1 ? tasks.toSorted((a, b) => a.priority - b.priority) : tasks) {
       if (isAssigned(task)) {
         this.#deps.assigned.send(task);
         continue;

@@ -32,7 +32,7 @@ const ruleLetter: Record<FailureRule, string> = { fail: 'f', skip: 's', continue
  * Splits a run into script calls of at most 500 tasks and 5,000 dependencies, so that no call blocks Redis for 50 ms
  * and no list exceeds Lua's unpack limit (8,000). Additions to an existing run always fit in one call (rules/graph.ts).
  */
-export function chunkRun(tasks: readonly NewTask[], policies: Policies): Argument[][] {
+export function chunkRun({ tasks, append }: Pick<NewRun, 'tasks' | 'append'>, policies: Policies): Argument[][] {
   const chunks: Argument[][] = [[]];
   let count = 0;
   let edges = 0;
@@ -46,21 +46,40 @@ export function chunkRun(tasks: readonly NewTask[], policies: Policies): Argumen
     edges += wanted;
     return chunks[chunks.length - 1]!;
   };
+  const addEdges = (task: NewTask, first: number): void => {
+    const all = edgesOf(task);
+    for (let from = first; from < all.length || from === 0; from += CHUNK_EDGES) {
+      const slice = all.slice(from, from + CHUNK_EDGES);
+      room(slice.length).push('D', keyOf(task), slice.length, ...slice);
+    }
+  };
+  const late = lateTasks(append ? [] : tasks);
   for (const task of tasks) {
-    const key = task.id.slice(task.id.indexOf('.') + 1);
-    const all = task.dependencies.map((dependency) => `${ruleLetter[dependency.rule]}:${dependency.key}`);
-    const first = all.slice(0, CHUNK_EDGES);
+    const first = late.has(task) ? [] : edgesOf(task).slice(0, CHUNK_EDGES);
     const fields = taskFields(task, policies);
+    const waitsFor = task.requiresApproval ? 'approval' : late.has(task) ? 'edges' : '';
     room(first.length).push(
-      ...['T', key, task.body, task.deadlineAt ?? '', task.requiresApproval ? 1 : '', task.orderKey ?? ''],
+      ...['T', keyOf(task), task.body, task.deadlineAt ?? '', waitsFor, task.orderKey ?? ''],
       ...[fields.length, ...fields, first.length, ...first],
     );
-    for (let from = CHUNK_EDGES; from < all.length; from += CHUNK_EDGES) {
-      const slice = all.slice(from, from + CHUNK_EDGES);
-      room(slice.length).push('D', key, slice.length, ...slice);
-    }
+    if (first.length === CHUNK_EDGES) addEdges(task, CHUNK_EDGES);
   }
+  for (const task of late) addEdges(task, 0);
   return chunks;
+}
+
+const keyOf = ({ id }: NewTask): string => id.slice(id.indexOf('.') + 1);
+const edgesOf = ({ dependencies }: NewTask): string[] => dependencies.map(({ rule, key }) => `${ruleLetter[rule]}:${key}`);
+
+/**
+ * The tasks whose dependencies are stored after all others, most urgent first. A wide fan-out is released in several
+ * calls, in the order of its edges, and its first tasks take the free slots.
+ */
+function lateTasks(tasks: readonly NewTask[]): Set<NewTask> {
+  const mostUrgent = tasks.reduce((least, { priority }) => Math.min(least, priority), 3);
+  const isLate = ({ priority, requiresApproval, orderKey }: NewTask): boolean =>
+    priority > mostUrgent && !requiresApproval && orderKey === undefined;
+  return new Set(tasks.filter(isLate).sort((a, b) => a.priority - b.priority));
 }
 
 /** The fields of a task's hash: field, value, field, value, ... */

@@ -77,7 +77,7 @@ export function redisNewTasks(
 
     async submitRun(run, context) {
       if (run.append) validateAddition(run.tasks);
-      const chunks = chunkRun(run.tasks, policies);
+      const chunks = chunkRun(run, policies);
       const send = async (i: number): Promise<Reply[]> => {
         const mode = run.append ? 'append' : i === 0 ? 'new' : 'more';
         const head = runHead(run, context, { mode, last: i === chunks.length - 1, total: run.tasks.length });

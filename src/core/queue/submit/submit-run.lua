@@ -18,10 +18,10 @@
 --   subjects: for new work, JSON of the distinct [capability] or [capability, tenant] of its tasks | ''
 --   shared: an argument count, then field, value, field, value ... for the record of every task
 -- Then records, as written by `chunkRun` in arguments.ts; '' where unset. A task:
---   'T', key, body, deadline, 1 if it needs an approval, order key
+--   'T', key, body, deadline, "approval" if it needs one | "edges" if a 'D' record has all its dependencies, order key
 --   an argument count, then field, value ... of its record
 --   an argument count, then 'f:build' ..., the rule and key of each dependency
--- Further dependencies of a task in this run:
+-- Further dependencies of a task in this run, or none if it is an initial task:
 --   'D', key, an argument count, then 'f:build' ...
 --
 -- Reply:
@@ -291,7 +291,7 @@ local i = FIRST_RECORD
 while ARGV[i] do
   local kind = ARGV[i]
   if kind == 'T' then
-    local _, key, body, deadline, approval, order_key = unpack(ARGV, i, i + 5)
+    local _, key, body, deadline, waits_for, order_key = unpack(ARGV, i, i + 5)
     local id = join(run, key)
     local fields, dependencies, following = layout(i)
     local size = SHARED_SIZE + dependencies - 1 - fields
@@ -305,14 +305,14 @@ while ARGV[i] do
     policies.accepted(id, to_task({ unpack(record, 1, size) }))
     keys[#keys + 1] = key
     if deadline ~= '' then redis.call('ZADD', KEY.deadlines, deadline, id) end
-    local waits = add_dependencies(key, dependencies, following - 1)
+    local waits = add_dependencies(key, dependencies, following - 1) or waits_for == 'edges'
     if order_key ~= '' and lazy.order.join(id, order_key, lineage) then waits = true end
-    if approval ~= '' then
+    if waits_for == 'approval' then
       redis.call('SADD', KEY.open(id), '#approval')
       if not waits then ask_for_approval(id, now) end
       waits = true
     end
-    if approval ~= '' or order_key ~= '' then policies.changed(id) end
+    if waits_for == 'approval' or order_key ~= '' then policies.changed(id) end
     if mode == 'append' then
       if not waits then free[#free + 1] = id end
     elseif following == dependencies and not waits then
@@ -322,7 +322,7 @@ while ARGV[i] do
   else
     local _, key, size = unpack(ARGV, i, i + 2)
     local following = i + 3 + size
-    add_dependencies(key, i + 3, following - 1)
+    if not add_dependencies(key, i + 3, following - 1) then roots[#roots + 1] = encode_edge('c', key) end
     i = following
   end
 end

@@ -65,6 +65,8 @@ export interface Tampering {
   readonly scripts?: (source: string, path: string) => string;
   /** Alters the ports of a process. */
   readonly ports?: (ports: Ports, member: Member) => Ports;
+  /** Gets the servers before any process starts. */
+  readonly watch?: (world: SimulatedWorld) => void;
 }
 
 export interface SimulationReport {
@@ -111,6 +113,7 @@ export async function simulate(plan: SimulationPlan, tampering: Tampering = {}):
     );
   const nemesis = new Nemesis(world, fleet);
   const workload = new Workload(world, fleet);
+  tampering.watch?.(world);
   fleet.startAll();
   nemesis.plan(faults);
   workload.plan(operations);
