@@ -153,15 +153,17 @@ export class Outcomes {
    * INVALID_INPUT for the id of a run, and with the signal's reason once it aborts; the waiter is then removed.
    */
   async wait(id: string, signal?: AbortSignal): Promise<TaskOutcome> {
+    // A caller that sees the wrong blob store is told so, instead of waiting.
+    const isOutage = (error: unknown) => propertyOf(error, 'code') === 'STORE_UNAVAILABLE';
+    const survivorOf = (merged: string) =>
+      this.#values.throughOutages(() => this.#tasks.survivorOf(merged), signal, isOutage);
     const recent = this.#recent.get(id);
     const outcome: TaskOutcome =
       recent === undefined
-        ? await orSurvivor(this.#tasks, id, (task) => this.#waitForEnd(task, signal))
+        ? await orSurvivor({ survivorOf }, id, (task) => this.#waitForEnd(task, signal))
         : JSON.parse(recent);
     // The cache holds only the reference, so it never retains a large result.
     if (outcome.output_blob === undefined) return outcome;
-    // A caller that sees the wrong blob store is told so, instead of waiting.
-    const isOutage = (error: unknown) => propertyOf(error, 'code') === 'STORE_UNAVAILABLE';
     return this.#values.throughOutages(() => this.#values.load(outcome), signal, isOutage);
   }
 
