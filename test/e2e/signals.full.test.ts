@@ -7,9 +7,15 @@ const muster = path.resolve(__dirname, '../../dist/index.js');
 
 /**
  * Runs a program in memory, and signals it when it prints 'ready'. After it prints its shutdown notice, it gets the
- * second signal and its stdin is closed.
+ * second signal and its stdin is closed. `repeats`: the second signal is sent until the program ends. `isUnread`: nothing
+ * reads its output after the first signal.
  */
-async function run(program: string, signals: readonly NodeJS.Signals[], settings: Record<string, string> = {}) {
+async function run(
+  program: string,
+  signals: readonly NodeJS.Signals[],
+  settings: Record<string, string> = {},
+  { repeats = false, isUnread = false } = {},
+) {
   const source = `
     const { agent, capability, connect, serve } = require(${JSON.stringify(muster)});
     const wait = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
@@ -23,9 +29,13 @@ async function run(program: string, signals: readonly NodeJS.Signals[], settings
   const env = { PATH: process.env.PATH, MUSTER_LOG_LEVEL: 'silent', ...settings };
   const child = spawn(process.execPath, ['-e', source], { env, cwd: '/', stdio: 'pipe' });
   const [first, second] = signals;
+  let repeating: NodeJS.Timeout | undefined;
   const said = { out: '', err: '' };
   child.stdout.on('data', (text) => {
-    if (!said.out.includes('ready') && String(text).includes('ready')) child.kill(first);
+    if (!said.out.includes('ready') && String(text).includes('ready')) {
+      if (isUnread) for (const stream of [child.stdout, child.stderr]) stream.destroy();
+      child.kill(first);
+    }
     said.out += text;
   });
   child.stderr.on('data', (text) => {
@@ -33,8 +43,10 @@ async function run(program: string, signals: readonly NodeJS.Signals[], settings
     if (!String(text).includes('SIG')) return;
     child.stdin.end();
     if (second !== undefined) child.kill(second);
+    if (repeats) repeating = setInterval(() => child.kill(second), 200);
   });
   const [code, signal] = (await once(child, 'close')) as [number | null, string | null];
+  clearInterval(repeating);
   return {
     ended: code ?? signal,
     out: said.out.trim().split('\n'),
@@ -59,10 +71,19 @@ it('finishes running tasks, logs one line, and exits with the status of the sign
 
 it('exits immediately on a second signal, and promptly when the drain time is up', async () => {
   const [impatient, late] = await Promise.all([
-    run(busy(60_000), ['SIGTERM', 'SIGTERM']),
+    run(busy(60_000), ['SIGTERM', 'SIGTERM'], { MUSTER_DRAIN_MS: '100000' }, { repeats: true }),
     run(busy(60_000), ['SIGTERM'], { MUSTER_DRAIN_MS: '50' }),
   ]);
   for (const { ended, out } of [impatient, late]) expect([ended, out]).toEqual([143, ['ready']]);
+});
+
+it('finishes running tasks if a wrapper forwards a copy of the signal', async () => {
+  expect(await run(busy(500), ['SIGTERM', 'SIGTERM'])).toMatchObject({ ended: 143, out: ['ready', 'done'] });
+});
+
+it('finishes running tasks if the reader of its output has exited', async () => {
+  const own = `running.ended.then(() => process.stdout.write('unread', () => setImmediate(process.exit, 7)));`;
+  expect((await run(busy(500, '{}', own), ['SIGINT'], {}, { isUnread: true })).ended).toBe(7);
 });
 
 it('has one listener for all agents and managers, and none after they have stopped', async () => {

@@ -2,7 +2,7 @@
 // the process exits. There is one signal listener, installed only while an agent, manager or subscription is running.
 import { isMainThread } from 'node:worker_threads';
 import type { Config } from '../../base/process/config.js';
-import { type EndSignal, exitCodeOf, onSignals } from '../../base/process/signals.js';
+import { type EndSignal, exitCodeOf, onSignals, SAME_SIGNAL_MS } from '../../base/process/signals.js';
 import { statusLine } from '../../base/telemetry/status-line.js';
 import type { Cancel } from '../../base/time/clock.js';
 import { formatDuration } from '../../base/time/duration.js';
@@ -19,8 +19,6 @@ export interface ShutdownHook {
   readonly handlers?: () => number;
 }
 
-/** At a terminal, a program gets Ctrl-C twice: directly, and from npm. */
-const SAME_MS = 500;
 /** Time for what the program does after its agents have ended, such as writing a summary. */
 const EXIT_DELAY_MS = 500;
 /** How long clients and managers stay open after the agents have ended, if the program has its own signal listener. */
@@ -48,7 +46,6 @@ const isInTest = (): boolean => Object.hasOwn(globalThis, Symbol.for('$$jest-mat
 
 const rule = {
   names: ['SIGINT', 'SIGTERM'] as const,
-  sameMs: (name: EndSignal) => (name === 'SIGINT' && process.stderr.isTTY ? SAME_MS : 0),
   first: (name: EndSignal) => void end(name),
   again: (name: EndSignal) => {
     if (isOnlyListener(name)) process.exit(exitCodeOf(name));
@@ -63,7 +60,7 @@ async function end(name: EndSignal): Promise<void> {
   // Such a program closes its clients itself. A library that only observes signals ends it if no other listener is left.
   if (!endsProcess && ![...hooks].some(({ kind }) => kind === 'agent' || kind === 'manager')) return unlisten();
   isShuttingDown = true;
-  if (!endsProcess) setTimeout(unlisten, SAME_MS).unref();
+  if (!endsProcess) setTimeout(unlisten, SAME_SIGNAL_MS).unref();
   process.stderr.write(statusLine(shutdownMessage(name, endsProcess)));
   // Agents first, since their handlers may still submit through clients while they finish.
   await Promise.all([stopAll('agent'), endsProcess && stopAll('listeners')]);

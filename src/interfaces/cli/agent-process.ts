@@ -5,6 +5,7 @@
 import type { RunningAgent } from '../../app/agent/agent.js';
 import type { AgentDefinition } from '../../app/agent/define.js';
 import { errorRecord } from '../../base/errors/record.js';
+import { onSignals } from '../../base/process/signals.js';
 import { AgentReplaced } from '../../core/registry/errors.js';
 import { agentsOf } from './commands/agent/agent-file.js';
 import { reportImports } from './commands/agent/report-imports.js';
@@ -59,7 +60,8 @@ async function fail(error: unknown): Promise<void> {
   await stop(1);
 }
 
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => void stop(0));
+// The parent decides what a second signal does.
+onSignals({ names: ['SIGINT', 'SIGTERM', 'SIGHUP'], first: () => void stop(0), again: () => undefined });
 process.on('disconnect', () => {
   // The parent exited during shutdown, so nothing is waiting for the agents.
   if (stopping !== undefined) process.exit(1);

@@ -2,6 +2,7 @@
 // Notes, progress and errors go to stderr. Colours are used only on terminals.
 
 import { writeSync } from 'node:fs';
+import { isShuttingDown } from '../../../base/process/signals.js';
 import colors from 'picocolors';
 import { unicodeEscape } from '../../../base/json/text.js';
 import { redactPayload } from '../../../base/telemetry/redact.js';
@@ -102,6 +103,7 @@ export function progressBar(done: number, of: number, words: string): string {
 /**
  * Writes synchronously, because the process may exit right afterwards. Clears any progress line first. If a pipe's
  * reader has closed it (`| head`), the process exits: successfully, unless the command has set `process.exitCode`.
+ * A shutdown continues without its output.
  */
 export function write(stream: 1 | 2 | 3, text: string): void {
   const clearsProgress = hasProgressLine && (stream === 2 || process.stdout.isTTY === true);
@@ -112,6 +114,7 @@ export function write(stream: 1 | 2 | 3, text: string): void {
       at += writeSync(stream, bytes, at);
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
+      if (code !== 'EAGAIN' && isShuttingDown()) return;
       if (code === 'EPIPE') process.exit();
       // The pipe is full: wait 5 ms for its reader.
       if (code === 'EAGAIN') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);

@@ -6,9 +6,6 @@ import { keepAlive } from '../../../base/process/keep-alive.js';
 import { type EndSignal, exitCodeOf, onSignals } from '../../../base/process/signals.js';
 import { EXITS } from '../program/exits.js';
 
-// A terminal sends Ctrl-C to both this process and npm, which forwards it, so signals within this time count as one.
-const SIGNAL_DEBOUNCE_MS = 2_000;
-
 export interface Interruption {
   /** Aborts with the first signal. `signal.reason` is its name. */
   readonly signal: AbortSignal;
@@ -29,7 +26,6 @@ export function listenForInterrupt(): Interruption {
   };
   onSignals({
     names: ['SIGINT', 'SIGTERM', 'SIGHUP'],
-    sameMs: () => SIGNAL_DEBOUNCE_MS,
     first,
     again: () => process.exit(exitCode),
   });

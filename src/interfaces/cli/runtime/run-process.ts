@@ -41,7 +41,7 @@ export async function runProcess(start: () => Promise<Stoppable>): Promise<void>
   const onSignal = (): void => void end(0);
   // A second signal does not force an exit: after a Ctrl-C that reached both, the parent also sends SIGTERM, and it
   // kills this process if stopping takes too long.
-  onSignals({ names: ['SIGINT', 'SIGTERM', 'SIGHUP'], sameMs: () => 0, first: onSignal, again: onSignal });
+  onSignals({ names: ['SIGINT', 'SIGTERM', 'SIGHUP'], first: onSignal, again: onSignal });
   if (process.channel !== undefined) {
     process.once('disconnect', () => {
       setTimeout(() => process.exit(1), ORPHAN_MS).unref();
