@@ -30,6 +30,8 @@ export class Instance extends CoreInstance {
   failedChecks: readonly string[] = [];
   /** On a client whose events the managers count: ends that (telemetry/unscraped.ts). */
   endUnscraped: (() => Promise<void>) | undefined;
+  /** The agents that were started on this instance's client, and use its connections. */
+  readonly hosted = new Set<{ stop(): Promise<void> }>();
 
   /** Opens the mailbox and listens for outcomes. `name`: the agent id, 'client' or 'manager'. */
   static async open(ports: Ports, config: Config, name: string): Promise<Instance> {
@@ -37,6 +39,11 @@ export class Instance extends CoreInstance {
     const instance: Instance = new Instance(ports, config, `${name}-${ports.names.name(6)}`, modules);
     await instance.start();
     return instance;
+  }
+
+  /** Call it before closing the connections. */
+  async stopHosted(): Promise<void> {
+    while (this.hosted.size > 0) await Promise.all([...this.hosted].map((agent) => agent.stop()));
   }
 
   workflowAudit(): WorkflowAudit {

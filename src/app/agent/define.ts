@@ -2,6 +2,7 @@
 
 import { reportFailure } from '../../base/async/service.js';
 import { defaultsOption } from '../../base/defaults.js';
+import { Closed } from '../../base/errors/errors.js';
 import { propertyOf } from '../../base/errors/record.js';
 import { agentName, releaseName } from '../../base/names.js';
 import type { Config } from '../../base/process/config.js';
@@ -32,8 +33,8 @@ export interface AgentDefinition {
   /** The capabilities that the agent offers. */
   readonly offers: readonly Offer[];
   /**
-   * Joins the fleet and takes tasks until stopped. Shares the connections of the given client, or opens new ones like
-   * connect().
+   * Joins the fleet and takes tasks until stopped. Shares the connections of the given client, whose close() then stops
+   * it, or opens new ones like connect().
    */
   start(over?: Client | ConnectOptions): Promise<RunningAgent>;
 }
@@ -56,6 +57,7 @@ export function agent(
       const running = await RunningAgent.start(id, list, options, instance, async () => {
         // Closed last, so that health probes get a response while the agent drains.
         await closeMetrics();
+        await instance.stopHosted();
         await closePorts();
       });
       closeMetrics = await serveMetrics(running, instance.config.MUSTER_METRICS_PORT);
@@ -73,13 +75,22 @@ export function agent(
     validate(agentName, id, 'The agent id');
     if ('instance' in over) {
       const { ports, config } = over.instance;
-      return waitToStart({ config, component: 'agent', memory: ports.redis === undefined }, async () =>
-        startOn(await openInstance(ports, config, id), async () => undefined),
-      );
+      const memory = ports.redis === undefined;
+      return waitToStart({ config, component: 'agent', memory }, () => startHosted(over.instance));
     }
     checkOptions('start', over, CONNECT_OPTIONS);
     const config = configOf(over);
     return waitToStart({ config, component: 'agent', memory: over.memory }, () => connectAndStart(config, over));
+  };
+  const startHosted = async (host: Instance): Promise<RunningAgent> => {
+    const running = await startOn(await openInstance(host.ports, host.config, id), async () => undefined);
+    if (host.closed) {
+      await running.stop();
+      throw Closed('The client');
+    }
+    host.hosted.add(running);
+    void running.ended.then(() => host.hosted.delete(running));
+    return running;
   };
   const connectAndStart = async (config: Config, over: ConnectOptions): Promise<RunningAgent> => {
     const ports = await openPorts(config, id, over.memory, 'agent', options.name ?? poolOf(config) ?? id, over.hooks);

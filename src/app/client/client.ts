@@ -573,7 +573,10 @@ export class Client {
     return underBreaker(this.#scope.instance, name, call, options);
   }
 
-  /** Waits up to MUSTER_DRAIN_MS for running listeners, flushes buffered messages and closes the connections. */
+  /**
+   * Stops the listeners and agents that use this client, waiting up to MUSTER_DRAIN_MS for each kind. Then flushes
+   * buffered messages and closes the connections.
+   */
   close(): Promise<void> {
     const { listeners, agentId } = this.#scope.instance;
     // An agent stops its listeners after its tasks, and the client of a handler closes nothing.

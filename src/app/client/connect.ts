@@ -82,6 +82,8 @@ export async function openClient(
     if (ports.unscraped !== undefined && options.hooks?.metrics === undefined)
       instance.endUnscraped = servers().countUnscraped(ports.unscraped, instance.emitter, ports.clock);
     const close = async (): Promise<void> => {
+      // Their handlers may use this client until they have finished.
+      if (instance.hosted.size > 0) await instance.stopHosted();
       off();
       await instance.close();
       await instance.endUnscraped?.();
