@@ -3,7 +3,8 @@
 
 import { MemoryBroker } from '../base/bus/memory/broker.js';
 import { subscriptionKey, subscriptionQueue } from '../base/bus/names.js';
-import { EmbeddedConnection, type Transport } from '../base/redis/embedded/connection.js';
+import { defaultCapacity } from '../base/process/memory-budget.js';
+import { EmbeddedConnection, type Transport, yieldingTransport } from '../base/redis/embedded/connection.js';
 import { EmbeddedServer } from '../base/redis/embedded/server.js';
 import { type Clock, type Random, systemClock, systemNames, systemRandom } from '../base/time/clock.js';
 import { count } from '../base/wording.js';
@@ -22,6 +23,8 @@ import { commonStores, type Stores } from './stores.js';
 /** @internal Each world has a server of its own, so all use the same names. */
 export const MEMORY_KEYS = keysFor('muster');
 const FEED_LENGTH = 100_000;
+/** The store's part of the memory that the process can spare. The rest is for messages, and for handling them. */
+const STORE_SHARE = 1 / 3;
 
 /** @internal What differs between the processes of a simulation. */
 export interface ProcessOptions {
@@ -49,6 +52,9 @@ export class MemoryWorld {
   users = 0;
   /** The manager of this world, started with its first user. */
   manager: Promise<{ stop(): Promise<void> }> | undefined;
+  /** @internal */
+  readonly hasMemoryLimit: boolean;
+  readonly #transport: Transport | undefined;
   readonly #policy: RetentionPolicy;
   readonly #threadIdleMs: number | undefined;
 
@@ -59,6 +65,8 @@ export class MemoryWorld {
       readonly retentionMs?: number;
       readonly threadIdleMs?: number;
       readonly brokerVersion?: MemoryBroker['version'] | undefined;
+      /** The size at which the store is full. Default: no limit. */
+      readonly maxBytes?: number;
     } = {},
   ) {
     this.clock = options.clock ?? systemClock;
@@ -68,7 +76,11 @@ export class MemoryWorld {
       maxPayloadBytes: 1_048_576 + 65_536,
       version: options.brokerVersion,
     });
-    this.server = new EmbeddedServer(this.clock, this.random);
+    const { maxBytes } = options;
+    const limit = maxBytes === undefined ? undefined : { maxBytes, otherBytes: () => this.blobStore.bytes };
+    this.server = new EmbeddedServer(this.clock, this.random, limit);
+    this.hasMemoryLimit = limit !== undefined;
+    this.#transport = this.clock === systemClock ? yieldingTransport() : undefined;
     this.#policy = { ...DEFAULT_POLICY, tasksMs: options.retentionMs ?? DEFAULT_POLICY.tasksMs };
     this.#threadIdleMs = options.threadIdleMs;
   }
@@ -86,7 +98,7 @@ export class MemoryWorld {
 
   /** @internal The stores of one process. */
   connect(options: ProcessOptions = {}): { stores: Stores; feed: FeedStore; close(): Promise<void> } {
-    const { transport, clock = this.clock, random = this.random } = options;
+    const { transport = this.#transport, clock = this.clock, random = this.random } = options;
     const { keys, blobStore } = this;
     // One is enough: unlike a socket, it runs commands while it is subscribed or blocked.
     const redis = new EmbeddedConnection(this.server, transport);
@@ -114,7 +126,8 @@ export function memoryPorts(
     readonly observe?: (emitter: Emitter) => void;
   } = {},
 ): MemoryPorts {
-  const world = worlds.getOrInsertComputed(prefix, () => new MemoryWorld(options));
+  const maxBytes = Math.floor(defaultCapacity() * STORE_SHARE);
+  const world = worlds.getOrInsertComputed(prefix, () => new MemoryWorld({ ...options, maxBytes }));
   const ports = portsOf(world, options.observe);
   return {
     ...ports,
@@ -134,6 +147,7 @@ export function portsOf(world: MemoryWorld, observe: (emitter: Emitter) => void 
   return {
     ...stores,
     world,
+    hasMemoryLimit: world.hasMemoryLimit,
     bus,
     feed,
     clock: world.clock,

@@ -75,6 +75,8 @@ export interface ProcessPorts {
   readonly names: Names;
   /** For the thread that renews leases; undefined in memory. */
   readonly redis?: RedisPlace;
+  /** In memory: whether the store refuses new work when it is full. */
+  readonly hasMemoryLimit?: boolean;
   /** Set if MUSTER_POSTGRES_URL is set, but not in memory. */
   readonly postgres?: Postgres;
   /** Subscribes logs and metrics to an emitter. Called once per emitter. */
@@ -213,7 +215,8 @@ export abstract class CoreInstance {
       emitter,
       onEnded: (task) => this.dispatcher.ended(task),
     });
-    this.watermark = new Watermark(ports.clock, ports.redis && ((partition) => ports.overviews.memory(partition)));
+    const isBounded = ports.redis !== undefined || ports.hasMemoryLimit === true;
+    this.watermark = new Watermark(clock, isBounded ? (partition) => ports.overviews.memory(partition) : undefined);
     this.taskCommands = new TaskCommands({
       watermark: this.watermark,
       storeTime: () => ports.schedules.now(),

@@ -103,6 +103,12 @@ export const StoreFull = defineError(
   (use: string, percent: number, next: string) =>
     `Redis is out of memory (OOM) for new work: it uses ${use}, and keeps the memory above ${percent}% for accepted work. Nothing was submitted; try again later. Next: ${next}.`,
 );
+export const EmbeddedStoreFull = defineError(
+  'STORE_UNAVAILABLE',
+  { status: 503, retryable: true },
+  (use: string) =>
+    `The in-memory store has no room for new work: it uses ${use}. Nothing was submitted, and accepted work continues. Next: keep finished work for less time (MUSTER_RETENTION_MS), give Node a larger heap (--max-old-space-size), or run on servers ('npx muster up').`,
+);
 /** A manager has found a server whose configuration loses work (modules/views/overview/lossy-servers.ts). */
 export const LossyServers = defineError(
   'STORE_UNAVAILABLE',

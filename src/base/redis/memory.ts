@@ -3,7 +3,7 @@
 // Redis never refuses a write of Muster for lack of memory (script.ts), so accepted work can always finish and be
 // deleted. Memory is bounded at the entrance instead: the scripts that store new work refuse it above the watermark.
 // They refuse it in the same way while the configuration of a server would lose it.
-import { LossyServers, StoreFull } from '../errors/errors.js';
+import { EmbeddedStoreFull, LossyServers, StoreFull } from '../errors/errors.js';
 import { MusterError } from '../errors/muster-error.js';
 
 /** New work is refused from this percentage of `maxmemory`. */
@@ -22,12 +22,18 @@ export interface MemoryUse {
   readonly max: number;
   /** Set while a manager has found servers that would lose work: the cause, and how to repair it. */
   readonly lossy?: string | undefined;
+  /** The store is in this process. */
+  readonly isEmbedded?: true;
 }
 
 /** Reads the fields of INFO, as watermark.lua does. */
 export function memoryOf(info: Readonly<Record<string, string>>): MemoryUse {
   const bytes = (field: string): number => Number(info[field] ?? 0);
-  return { used: bytes('used_memory') - bytes('mem_not_counted_for_evict'), max: bytes('maxmemory') };
+  return {
+    used: bytes('used_memory') - bytes('mem_not_counted_for_evict'),
+    max: bytes('maxmemory'),
+    ...(info.embedded === '1' && { isEmbedded: true }),
+  };
 }
 
 /** The used fraction of `maxmemory`, or 0 if it is not set. */
@@ -44,7 +50,9 @@ export function memoryText(memory: MemoryUse): string {
 export function storeFull(memory: MemoryUse): MusterError {
   const details = { used_bytes: memory.used, max_bytes: memory.max, retry_after_seconds: RETRY_AFTER_SECONDS };
   if (memory.lossy !== undefined) return LossyServers(memory.lossy, { details: { refusal: 'LOSSY', ...details } });
-  return StoreFull(memoryText(memory), WATERMARK_PERCENT, FREE_MEMORY, { details: { refusal: 'OOM', ...details } });
+  const options = { details: { refusal: 'OOM', ...details } };
+  if (memory.isEmbedded) return EmbeddedStoreFull(memoryText(memory), options);
+  return StoreFull(memoryText(memory), WATERMARK_PERCENT, FREE_MEMORY, options);
 }
 
 /** Whether new work was refused at the watermark. */

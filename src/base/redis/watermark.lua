@@ -6,7 +6,8 @@ local memory, is_lossy
 
 -- `percent`: of maxmemory | '0': always reached | '': never reached
 -- -> {"full", used bytes, maxmemory} if the memory has reached it
---  | {"full", used bytes, maxmemory, why} if a manager has found servers that would lose work | false
+--  | {"full", used bytes, maxmemory, why} if a manager has found servers that would lose work
+--  | {"full", used bytes, maxmemory, false, 1} from an embedded server | false
 local function above_watermark(percent)
   if percent == '' then return false end
   if not memory then
@@ -18,6 +19,7 @@ local function above_watermark(percent)
     end
     local max = bytes('maxmemory')
     memory = { 'full', max > 0 and bytes('used_memory') - bytes('mem_not_counted_for_evict') or 0, max }
+    if bytes('embedded') == 1 then memory[4], memory[5] = false, 1 end
     if max == 0 then
       -- Redis hides the figures from scripts, or has no limit: use those that a manager has recorded, if any.
       local recorded = redis.call('GET', KEY.memory)

@@ -1,8 +1,9 @@
 // A connection to an embedded server: an ioredis client without a socket, so that the stores cannot tell the difference.
-// It uses no timer and no phase of the event loop, so it also works on a virtual clock and under fake timers.
+// By default it uses no timer and no phase of the event loop, so it also works on a virtual clock and under fake timers.
 import { AsyncResource } from 'node:async_hooks';
 import { type Command, Redis } from 'ioredis';
-import { nextMicrotask } from '../../async/event-loop.js';
+import { nextMicrotask, nextTurn } from '../../async/event-loop.js';
+import { StoreUnreachable } from '../../errors/errors.js';
 import type { InProcess } from '../in-process.js';
 import type { Argument, Script, Reply as ScriptReply } from '../script.js';
 import { type Reply, Status, toBytes, toText } from './replies.js';
@@ -17,6 +18,31 @@ export interface Transport {
 }
 
 const DIRECT: Transport = { request: async (execute) => execute(), push: nextMicrotask };
+
+/** How long replies may follow each other before timers, signals and I/O get their turn. */
+const MAX_BUSY_MS = 20;
+
+/**
+ * For a server on real time. Its replies arrive as microtasks, so a loop over the store would otherwise never return to
+ * the event loop. Commands still run immediately, and their replies keep their order.
+ */
+export function yieldingTransport(): Transport {
+  let busy: { readonly since: number; readonly turn: Promise<void> } | undefined;
+  return {
+    ...DIRECT,
+    async request(execute) {
+      if (busy === undefined) {
+        busy = { since: performance.now(), turn: nextTurn() };
+        void busy.turn.then(() => {
+          busy = undefined;
+        });
+      }
+      const reply = execute();
+      if (performance.now() - busy.since > MAX_BUSY_MS) await busy.turn;
+      return reply;
+    },
+  };
+}
 
 /** @internal */
 export class EmbeddedConnection extends Redis implements InProcess {
@@ -65,7 +91,7 @@ export class EmbeddedConnection extends Redis implements InProcess {
 
   #request(execute: () => Reply): Promise<Reply> {
     return this.status === 'end'
-      ? Promise.reject(new Error('Connection is closed.'))
+      ? Promise.reject(StoreUnreachable('The connection to the in-memory store is closed', 'use an open client'))
       : this.#transport.request(execute);
   }
 

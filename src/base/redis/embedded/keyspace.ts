@@ -17,6 +17,12 @@ const wrongType = (): Error => new Error('WRONGTYPE Operation against a key hold
 /** What a missing key reads as. These are never changed. */
 const empties = new Map<unknown, Collection>();
 
+/** An empty map, and the object around it. */
+const COLLECTION_BYTES = 250;
+
+const collectionBytes = (value: Value | undefined): number =>
+  typeof value === 'object' ? COLLECTION_BYTES + value.bytes : 0;
+
 export class Keyspace {
   readonly random: Random;
   /** Called before a key changes. */
@@ -26,6 +32,7 @@ export class Keyspace {
   #unswept = this.#expiries.keys();
   #sweptAt = 0;
   #now = 0;
+  #collectionBytes = 0;
 
   constructor(random: Random) {
     this.random = random;
@@ -39,6 +46,11 @@ export class Keyspace {
   /** The number of keys, including expired ones that have not been deleted yet. */
   get size(): number {
     return this.#values.size;
+  }
+
+  /** The estimated size of all keys and values. */
+  get bytes(): number {
+    return this.#values.bytes + this.#collectionBytes;
   }
 
   /** Sets the time for the next command, and deletes some expired keys, so that unread keys free their memory too. */
@@ -72,12 +84,14 @@ export class Keyspace {
   /** Replaces the value and its expiry. */
   set(key: string, value: Value, expiry?: number): void {
     this.onChange?.(key);
+    this.#collectionBytes += collectionBytes(value) - collectionBytes(this.#values.get(key));
     this.#values.set(key, value);
     this.setExpiry(key, expiry);
   }
 
   delete(key: string): void {
     this.onChange?.(key);
+    this.#collectionBytes -= collectionBytes(this.#values.get(key));
     this.#expiries.delete(key);
     this.#values.delete(key);
   }
@@ -120,8 +134,10 @@ export class Keyspace {
     const value = stored ?? new Type();
     if (!(value instanceof Type)) throw wrongType();
     this.onChange?.(key);
+    const before = collectionBytes(stored);
     const result = change(value);
     const exists = value.size > 0 || value instanceof Stream;
+    if (exists || stored !== undefined) this.#collectionBytes += collectionBytes(value) - before;
     if (exists && stored === undefined) this.#values.set(key, value);
     if (!exists && stored !== undefined) this.delete(key);
     return result;

@@ -1,5 +1,5 @@
 // A Redis server inside this process, on a given clock. It runs the same stores and Lua scripts as a real one, so Muster
-// needs no second implementation to run without servers. It has no users, persistence, replicas or memory limit.
+// needs no second implementation to run without servers. It has no users, persistence or replicas.
 //
 // Invariant: given the same clock, random numbers and commands, it gives the same replies.
 import { NotSupported } from '../../errors/errors.js';
@@ -22,11 +22,19 @@ const DATA_COMMANDS = new Map(
   [keyCommands, hashCommands, setCommands, listCommands, sortedSetCommands, streamCommands].flatMap(Object.entries),
 ) as ReadonlyMap<string, Command>;
 
+export interface MemoryLimit {
+  /** Reported as `maxmemory`, so that the scripts refuse new work near it (../memory.ts). */
+  readonly maxBytes: number;
+  /** Data outside the server that counts toward the limit. */
+  otherBytes(): number;
+}
+
 let interpreter: Interpreter | undefined;
 
 export class EmbeddedServer {
   readonly clock: Clock;
   readonly #keyspace: Keyspace;
+  readonly #limit: MemoryLimit | undefined;
   readonly #commands = new Map(Object.entries(this.#serverCommands()));
   readonly #channels = new Map<string, Set<Subscriber>>();
   readonly #streamReaders = new Set<() => void>();
@@ -38,13 +46,14 @@ export class EmbeddedServer {
   #micros = 0;
   #countedMs = 0;
 
-  constructor(clock: Clock, random: Random) {
+  constructor(clock: Clock, random: Random, limit?: MemoryLimit) {
     if (!('WebAssembly' in globalThis))
       throw NotSupported(
         'Memory mode needs WebAssembly, which this process does not have',
         'Start Node without --jitless, or connect to servers',
       );
     this.clock = clock;
+    this.#limit = limit;
     this.#keyspace = new Keyspace(random);
     this.#writingHost = { random, call: (words) => this.#dispatch(words, true) };
     this.#readingHost = { random, call: (words) => this.#dispatch(words, false) };
@@ -140,6 +149,11 @@ export class EmbeddedServer {
   /** All sections, with the fields that Muster reads. */
   #info(): string {
     const id = String(this.#starts).padStart(40, '0');
-    return `run_id:${id}\r\nrole:master\r\nmaster_replid:${id}\r\nused_memory:0\r\nmaxmemory:0\r\n`;
+    const limit = this.#limit;
+    const memory =
+      limit === undefined
+        ? ['used_memory:0', 'maxmemory:0']
+        : [`used_memory:${this.#keyspace.bytes + limit.otherBytes()}`, `maxmemory:${limit.maxBytes}`, 'embedded:1'];
+    return [`run_id:${id}`, 'role:master', `master_replid:${id}`, ...memory, ''].join('\r\n');
   }
 }

@@ -4,10 +4,14 @@ import type { BlobStore } from './store.js';
 export class MemoryBlobStore implements BlobStore {
   readonly url = 'memory:';
   readonly blobs = new Map<string, readonly Uint8Array[]>();
+  /** The size of all blobs. Read-only for callers. */
+  bytes = 0;
 
   async put(key: string, content: AsyncIterable<Uint8Array>): Promise<void> {
     // Copied, since the writer may reuse its buffer.
-    this.blobs.set(key, await Array.fromAsync(content, (chunk) => Buffer.from(chunk)));
+    const chunks = await Array.fromAsync(content, (chunk) => Buffer.from(chunk));
+    this.bytes += sizeOf(chunks) - sizeOf(this.blobs.get(key));
+    this.blobs.set(key, chunks);
   }
 
   async get(key: string): Promise<AsyncIterable<Uint8Array> | undefined> {
@@ -16,9 +20,12 @@ export class MemoryBlobStore implements BlobStore {
   }
 
   async delete(key: string): Promise<void> {
+    this.bytes -= sizeOf(this.blobs.get(key));
     this.blobs.delete(key);
   }
 }
+
+const sizeOf = (chunks: readonly Uint8Array[] = []): number => chunks.reduce((sum, { length }) => sum + length, 0);
 
 async function* copies(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
   for (const chunk of chunks) yield Buffer.from(chunk);

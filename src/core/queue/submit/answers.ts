@@ -8,9 +8,14 @@ import type { AboveWatermark, NewTask, Refused, SubmitAnswer, SubmitContext } fr
 const RUNNING = /^running (\S+) (.*)$/s;
 
 /** The reply of watermark.lua. */
-export const fullAnswer = ([, used, max, lossy]: readonly Reply[]): AboveWatermark => ({
+export const fullAnswer = ([, used, max, lossy, isEmbedded]: readonly Reply[]): AboveWatermark => ({
   outcome: 'full',
-  memory: { used: Number(used), max: Number(max), lossy: lossy as string | undefined },
+  memory: {
+    used: Number(used),
+    max: Number(max),
+    lossy: (lossy as string | null) ?? undefined,
+    ...(isEmbedded === 1 && { isEmbedded: true }),
+  },
 });
 
 /** A reply of the hook in refusal.lua. */

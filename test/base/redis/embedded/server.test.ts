@@ -123,7 +123,7 @@ it('ends the subscriptions and commands of a closed connection', async () => {
   expect(server.execute(['PUBLISH', 'news', 'a'])).toBe(1);
   redis.disconnect();
   expect(server.execute(['PUBLISH', 'news', 'b'])).toBe(0);
-  await expect(redis.get('a')).rejects.toThrow('Connection is closed');
+  await expect(redis.get('a')).rejects.toThrow('The connection to the in-memory store is closed');
 });
 
 it('restarts from saved data as another process', async () => {

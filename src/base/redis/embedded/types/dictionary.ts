@@ -1,10 +1,13 @@
 // A map that can also be sampled and scanned in constant time per name, like the hash tables of Redis.
 import type { Random } from '../../../time/clock.js';
+import { bytesOf } from './bytes.js';
 
 /** Redis stores smaller collections as lists, and scans them in one page. */
 const MAX_COMPACT = 128;
 
 export class Dictionary<Value> {
+  /** Read-only for callers. It excludes the contents of values that are collections. */
+  bytes = 0;
   readonly #values = new Map<string, Value>();
   /** The names without gaps, and the position of each. Built on first use, since few collections need it. */
   #index: { readonly names: string[]; readonly positions: Map<string, number> } | undefined;
@@ -32,13 +35,18 @@ export class Dictionary<Value> {
 
   /** Returns whether the name is new. */
   set(name: string, value: Value): boolean {
-    const isNew = this.#values.size < this.#values.set(name, value).size;
+    const old = this.#values.get(name);
+    const isNew = old === undefined;
+    this.#values.set(name, value);
+    this.bytes += bytesOf(name, value) - (isNew ? 0 : bytesOf(name, old));
     if (isNew) this.#index?.positions.set(name, this.#index.names.push(name) - 1);
     return isNew;
   }
 
   delete(name: string): boolean {
+    const old = this.#values.get(name);
     if (!this.#values.delete(name)) return false;
+    this.bytes -= bytesOf(name, old);
     if (this.#index === undefined) return true;
     const { names, positions } = this.#index;
     const position = positions.get(name)!;

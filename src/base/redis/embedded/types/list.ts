@@ -1,13 +1,18 @@
 // Lists and streams. Both grow at the end, and shrink at the start in amortized constant time per item.
+import { bytesOf } from './bytes.js';
 
-class Sequence<Item> {
-  #items: (Item | undefined)[];
+abstract class Sequence<Item> {
+  /** Read-only for callers. */
+  bytes = 0;
+  #items: (Item | undefined)[] = [];
   /** The number of removed items that still have a place in the array. */
   #removed = 0;
 
   constructor(items: Item[] = []) {
-    this.#items = items;
+    for (const item of items) this.push(item);
   }
+
+  protected abstract bytesOf(item: Item): number;
 
   get size(): number {
     return this.#items.length - this.#removed;
@@ -23,10 +28,12 @@ class Sequence<Item> {
 
   push(item: Item): void {
     this.#items.push(item);
+    this.bytes += this.bytesOf(item);
   }
 
   /** Removes the items outside the range. */
   keep(start: number, end = this.size): void {
+    for (const item of [...this.slice(0, start), ...this.slice(end)]) this.bytes -= this.bytesOf(item);
     this.#items.length = this.#removed + end;
     this.#items.fill(undefined, this.#removed, this.#removed + start);
     this.#removed += start;
@@ -37,6 +44,10 @@ class Sequence<Item> {
 }
 
 export class List extends Sequence<string> {
+  protected bytesOf(item: string): number {
+    return bytesOf(item);
+  }
+
   copy(): List {
     return new List(this.slice());
   }
@@ -51,6 +62,10 @@ export interface StreamEntry {
 export class Stream extends Sequence<StreamEntry> {
   /** Outlasts the entry that had it. */
   lastId = 0n;
+
+  protected bytesOf({ fields }: StreamEntry): number {
+    return fields.reduce((sum, field) => sum + bytesOf(field), 0);
+  }
 
   /** The number of entries with a smaller id. */
   countBefore(id: bigint): number {

@@ -26,6 +26,11 @@ export class SortedSet {
     return this.scores.size;
   }
 
+  /** A node of the tree takes about as much as an entry of `scores`. */
+  get bytes(): number {
+    return 2 * this.scores.bytes;
+  }
+
   set(member: string, score: number): void {
     const old = this.scores.get(member);
     if (old !== undefined) this.#root = remove(this.#root!, { member, score: old });
