@@ -42,6 +42,11 @@ it('hello world loads only the exports and storage guards of optional parts', as
       'modules/views/overview/policy-rules.js',
       'modules/views/overview/redis-store.js',
       'modules/views/overview/server-rules.js',
+      'modules/views/throughput/charts/measures.js',
+      'modules/views/throughput/counter.js',
+      'modules/views/throughput/redis-store.js',
+      'modules/views/throughput/rules.js',
+      'modules/views/throughput/store.js',
     ]);
   } finally {
     await foreign.close();

@@ -38,13 +38,7 @@ it('does not count the compensation of a workflow', async () => {
   expect([...(await ports.letters.successes()).keys()]).toEqual(['echo']);
   const counter = new ThroughputCounter({ ...ports, emitter, store: ports.throughput });
   const { undoes: _, ...ordinary } = { ...completed[0]!, capability: 'echo' };
-  counter.count(
-    [completed[0]!, ordinary].map((record) => ({
-      event: record.event,
-      text: JSON.stringify(record),
-      redelivered: false,
-    })),
-  );
+  for (const record of [completed[0]!, ordinary]) counter.count(record);
   await counter.stop();
   const minute = Math.floor(world.clock.now() / 60_000);
   const [counted] = await ports.throughput.read(minute, minute);

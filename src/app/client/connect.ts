@@ -17,6 +17,7 @@ import type { Instance, Ports } from '../instance.js';
 import type { Manager } from '../manager/manager.js';
 import { sinkOf } from '../telemetry/app-logger.js';
 import { createLog, type LogLevel, logged } from '../telemetry/log.js';
+import { countingThroughput } from '../telemetry/throughput.js';
 import { chosenSample, OTLP_SETTINGS, traceExport } from '../telemetry/trace-settings.js';
 import type { Tracing } from '../telemetry/tracing-sdk.js';
 import { Client } from './client.js';
@@ -193,10 +194,11 @@ export async function openPorts(
   };
   if (isFallback) reportFallback(level);
   try {
-    const ports =
+    const ports = countingThroughput(
       memory || config.REDIS_URL === undefined
         ? await openMemoryPorts(config, observe, isFallback)
-        : await servers().openLivePorts({ ...config, REDIS_URL: config.REDIS_URL }, name, observe);
+        : await servers().openLivePorts({ ...config, REDIS_URL: config.REDIS_URL }, name, observe),
+    );
     // An operator must still be able to inspect and repair. The commands that start work check for themselves.
     if (ports.redis !== undefined && name !== 'cli')
       await servers()
@@ -276,9 +278,9 @@ async function openMemoryPorts(
   });
   const { world } = ports;
   const startOne = async (): Promise<Manager> => {
-    const own = portsOf(world, observe);
+    const own = countingThroughput(portsOf(world, observe));
     try {
-      return await startManager(own, config, 0, async () => world.broker.close());
+      return await startManager(own, config, 0, () => own.close().then(() => world.broker.close()));
     } catch (error) {
       // The next connect() tries again.
       world.manager = undefined;

@@ -24,7 +24,6 @@ import { ENDED, GAP } from '../../core/messaging/events/rules.js';
 import { AutonomyCounter } from '../../modules/automation/autonomy/counter.js';
 import { readLoad } from '../../modules/views/overview/load.js';
 import { ChartRecorder } from '../../modules/views/throughput/charts/recorder.js';
-import { ThroughputCounter } from '../../modules/views/throughput/counter.js';
 import { type FeedSelector, feedSelector, type TreeFeedFilter } from '../../modules/views/tree/feed-selector.js';
 import { type AuthenticatedCaller, whileAllowed } from './credential-recheck.js';
 import { eventsInScope } from './scoped-events.js';
@@ -97,7 +96,6 @@ export async function openLiveEvents(
   const { bus, feed, clock, names, throughput: store } = ports;
   const { MUSTER_PREFIX: prefix, MUSTER_FEED_LENGTH: length, MUSTER_API_STREAMS: most } = config;
   const reader = new FeedReader({ feed, clock, emitter, quietMs: KEEPALIVE_MS });
-  const counter = new ThroughputCounter({ store, clock, names, emitter });
   const autonomy = new AutonomyCounter({
     store: ports.autonomy,
     clock,
@@ -113,8 +111,7 @@ export async function openLiveEvents(
     readLoad: () => readLoad(ports),
     findTask: (id) => ports.tasks.find(id),
   });
-  const onStored: ThroughputCounter['count'] = (events) => {
-    counter.count(events);
+  const onStored: AutonomyCounter['count'] = (events) => {
     autonomy.count(events);
     charts.count(events);
   };
@@ -123,7 +120,6 @@ export async function openLiveEvents(
       ? undefined
       : new FeedCollector({ bus, feed, clock, emitter, prefix, maxPayload: config.MUSTER_MAX_PAYLOAD, onStored });
   await collector?.start();
-  counter.start();
   autonomy.start();
   // Without events, samples would make a busy fleet look idle.
   if (collector !== undefined) charts.start();
@@ -175,7 +171,7 @@ export async function openLiveEvents(
     newest: (select, everyMs, signal) => reader.newest(select, everyMs, signal),
     async stop() {
       await collector?.stop();
-      await Promise.all([counter.stop(), autonomy.stop(), charts.stop()]);
+      await Promise.all([autonomy.stop(), charts.stop()]);
     },
   };
 }

@@ -21,7 +21,7 @@ export const showThroughput = storeQuery({
   command: 'throughput',
   role: 'viewer',
   summary: 'How many tasks completed, died and were retried in each minute, and how long they took',
-  description: `An API process counts them and keeps them for ${HOURS} hours. Tasks that ended while no API was running are missing.`,
+  description: `The process in which a task ends counts it. The counts are kept for ${HOURS} hours.`,
   input: z.strictObject({
     since: timestamp.optional().meta({ description: `Default: an hour before \`until\`; at most ${HOURS} hours ago.` }),
     until: timestamp.optional().meta({ description: 'Default: now.' }),

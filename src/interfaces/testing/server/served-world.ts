@@ -2,6 +2,7 @@
 
 import { Client } from '../../../app/client/client.js';
 import { Instance } from '../../../app/instance.js';
+import { countingThroughput } from '../../../app/telemetry/throughput.js';
 import { startManager } from '../../../app/manager/manager.js';
 import { MemoryWorld, portsOf } from '../../../app/memory-stores.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
@@ -61,9 +62,9 @@ export async function serveWorld(onFailure: (message: string) => void): Promise<
   const time = new TimeSkipper(clock, world);
   const data = new StoredData(world);
   const fakes = new Map<string, string>();
-  const managerPorts = portsOf(world);
+  const managerPorts = countingThroughput(portsOf(world));
   const manager = await startManager(managerPorts, config, 0, () => managerPorts.close());
-  const ports = portsOf(world);
+  const ports = countingThroughput(portsOf(world));
   honourFakes(ports.agents, fakes);
   const instance = await Instance.open(ports, config, 'api');
   const client = new Client(instance, () => instance.close());

@@ -1,4 +1,4 @@
-// Counts the tasks and runs that finished without human intervention. Like the throughput counter, it runs in the
+// Counts the tasks and runs that finished without human intervention. It runs in the
 // process that collects the event feed and sees each event once. It queries the store once a second for all tasks that
 // ended.
 

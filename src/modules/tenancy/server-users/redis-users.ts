@@ -116,7 +116,6 @@ const NOT_FOR_AGENTS: readonly KeyName[] = [
     'feedMissing',
     'feedSources',
     'feedSeen',
-    'throughput',
     'chartPeriod',
     'autonomy',
     'helped',

@@ -124,7 +124,7 @@ export const overview = z.strictObject({
   agents: z.strictObject({ online: z.int(), draining: z.int() }),
   slots: z.strictObject({ total: z.int(), busy: z.int() }).meta({ description: 'The slots of online agents.' }),
   finished_last_minute: z.int().optional().meta({
-    description: 'Tasks completed in the last full minute. Absent if no API server ran to count them.',
+    description: 'Tasks completed in the last full minute. Absent if no task ended in it.',
   }),
   counts_are_approximate: z.literal(true).optional().meta({
     description: 'Set if the counts of waiting tasks may be wrong, because no manager has indexed them yet.',

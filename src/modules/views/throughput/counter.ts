@@ -1,24 +1,24 @@
-// Counts task events per minute. Runs in the process that collects the event feed, off the task path.
+// Counts the tasks that end in this process, per minute. Each process stores its own counts, and readers add them up. A
+// process that is killed loses those of its last second.
 
-import type { FailureEmitter } from '../../../base/async/service.js';
+import { type FailureEmitter, type Loop, repeat } from '../../../base/async/service.js';
 import type { Clock, Names } from '../../../base/time/clock.js';
-import { type CountedEvent, EventCounter } from '../../../core/messaging/events/counter.js';
-import { type EventData, parseEvent } from '../../../core/messaging/events/parse-event.js';
+import type { EmittedRecord } from '../../../core/catalog.js';
 import type { ThroughputStore } from './redis-store.js';
 import { addCounts, bucketOf, nothing } from './rules.js';
 import { ALL, type Counts, KEPT_MS, MINUTE_MS } from './store.js';
 
+const STORE_MS = 1000;
 /** Beyond this many capabilities, events count only toward the total. */
 const MAX_CAPABILITIES = 200;
-/** A minute is evicted after this long without events. Its late events are stored under a new counter id. */
-const EVICT_MS = 2 * MINUTE_MS;
+
+type Counted = Extract<EmittedRecord, { event: 'task.completed' | 'task.dead' | 'task.retrying' | 'task.tool_failed' }>;
 
 interface Minute {
   readonly counter: string;
   readonly counts: Map<string, Counts>;
   /** Capabilities whose counts are not stored yet. */
   readonly changed: Set<string>;
-  changedAt: number;
 }
 
 export interface CounterDeps {
@@ -28,69 +28,65 @@ export interface CounterDeps {
   readonly emitter: FailureEmitter;
 }
 
-export class ThroughputCounter extends EventCounter {
+export class ThroughputCounter {
   readonly #deps: CounterDeps;
   readonly #minutes = new Map<number, Minute>();
+  readonly #loop: Loop;
 
   constructor(deps: CounterDeps) {
-    super('throughput', deps);
     this.#deps = deps;
+    const options = { ...deps, everyMs: STORE_MS, startsWithWait: true, stopWaits: true, reportsOnce: true };
+    this.#loop = repeat('throughput', () => this.#store(), options);
+    void this.#loop.start();
   }
 
-  count(events: readonly CountedEvent[]): void {
-    for (const counted of events) {
-      const { event, redelivered } = counted;
-      const read = redelivered ? undefined : READ[event];
-      if (read === undefined) continue;
-      const data = parseEvent(counted);
-      const { capability, at, undoes } = data;
-      if (undoes !== undefined) continue;
-      if (typeof capability === 'string') this.#add(Date.parse(String(at)), capability, read(data));
-    }
-  }
-
-  /** `atMs` comes from the emitter's clock, which may be wrong. */
-  #add(atMs: number, capability: string | undefined, counts: Counts): void {
+  count(record: Counted): void {
+    // A compensation that completes is no success of its workflow.
+    if ('undoes' in record && record.undoes !== undefined) return;
     const { clock, names } = this.#deps;
-    const now = clock.now();
-    const number = Math.floor((atMs > now - KEPT_MS && atMs <= now ? atMs : now) / MINUTE_MS);
-    const newMinute = (): Minute => ({ counter: names.name(6), counts: new Map(), changed: new Set(), changedAt: 0 });
-    const minute = this.#minutes.getOrInsertComputed(number, newMinute);
-    minute.changedAt = clock.monotonic();
-    const isListed =
-      capability !== undefined && (minute.counts.has(capability) || minute.counts.size <= MAX_CAPABILITIES);
-    for (const name of isListed ? [ALL, capability] : [ALL]) {
+    const newMinute = (): Minute => ({ counter: names.name(6), counts: new Map(), changed: new Set() });
+    const minute = this.#minutes.getOrInsertComputed(Math.floor(clock.now() / MINUTE_MS), newMinute);
+    const isListed = minute.counts.has(record.capability) || minute.counts.size <= MAX_CAPABILITIES;
+    const counts = countsOf(record);
+    for (const name of isListed ? [ALL, record.capability] : [ALL]) {
       addCounts(minute.counts, name, counts);
       minute.changed.add(name);
     }
   }
 
-  protected async store(): Promise<void> {
+  /** Stores the remaining counts. Rejects with STORE_UNAVAILABLE. */
+  async stop(): Promise<void> {
+    await this.#loop.stop();
+    await this.#store();
+  }
+
+  async #store(): Promise<void> {
     const { store, clock } = this.#deps;
-    // A stored total of 0 distinguishes an idle minute from one that no process has counted.
-    if (!this.#minutes.has(Math.floor(clock.now() / MINUTE_MS))) this.#add(clock.now(), undefined, nothing());
-    for (const [minute, { counter, counts, changed, changedAt }] of this.#minutes) {
-      const names = [...changed];
-      if (names.length > 0) {
-        changed.clear();
-        const some = new Map(names.map((name) => [name, counts.get(name)!]));
-        await store.put({ minute, counter, counts: some }).catch((error) => {
-          for (const name of names) changed.add(name);
-          throw error;
-        });
-      } else if (clock.monotonic() - changedAt > EVICT_MS) this.#minutes.delete(minute);
+    for (const [minute, { counter, counts, changed }] of this.#minutes) {
+      const ageMs = clock.now() - minute * MINUTE_MS;
+      if (ageMs > (changed.size === 0 ? MINUTE_MS : KEPT_MS)) {
+        this.#minutes.delete(minute);
+        continue;
+      }
+      const some = new Map([...changed].map((name) => [name, counts.get(name)!]));
+      changed.clear();
+      await store.put({ minute, counter, counts: some }).catch((error) => {
+        for (const name of some.keys()) changed.add(name);
+        throw error;
+      });
     }
   }
 }
 
-/** Converts events to counts, by event name. */
-const READ: Readonly<Record<string, (data: EventData) => Counts>> = {
-  'task.completed': ({ duration_ms: ms }) => ({
-    ...nothing(),
-    completed: 1,
-    durations: new Map(typeof ms === 'number' && ms >= 0 ? [[bucketOf(ms), 1]] : []),
-  }),
-  'task.dead': ({ reason }) => ({ ...nothing(), dead: 1, fallen: reason === 'dependency_failed' ? 1 : 0 }),
-  'task.retrying': () => ({ ...nothing(), retried: 1 }),
-  'task.tool_failed': () => ({ ...nothing(), toolErrors: 1 }),
-};
+function countsOf(record: Counted): Counts {
+  switch (record.event) {
+    case 'task.completed':
+      return { ...nothing(), completed: 1, durations: new Map([[bucketOf(record.duration_ms), 1]]) };
+    case 'task.dead':
+      return { ...nothing(), dead: 1, fallen: record.reason === 'dependency_failed' ? 1 : 0 };
+    case 'task.retrying':
+      return { ...nothing(), retried: 1 };
+    case 'task.tool_failed':
+      return { ...nothing(), toolErrors: 1 };
+  }
+}

@@ -25,7 +25,7 @@ export const KEPT_MS = 6 * 3_600_000;
 export interface CountedMinute {
   /** Minutes since 1970. */
   readonly minute: number;
-  /** The counter's random id. Several counters may each count part of a minute's events. */
+  /** The counter's random id. Each process has its own. */
   readonly counter: string;
   readonly counts: ReadonlyMap<string, Counts>;
 }

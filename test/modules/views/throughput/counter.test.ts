@@ -2,6 +2,7 @@
 import { MEMORY_KEYS } from '../../../../src/app/memory-stores.js';
 import { systemNames } from '../../../../src/base/time/clock.js';
 import { ManualClock } from '../../../../src/base/time/manual-clock.js';
+import { agent, capability, connect } from '../../../../src/index.js';
 import { ThroughputCounter } from '../../../../src/modules/views/throughput/counter.js';
 import { ThroughputStore } from '../../../../src/modules/views/throughput/redis-store.js';
 import { throughputOf, typicalMs } from '../../../../src/modules/views/throughput/rules.js';
@@ -17,24 +18,19 @@ beforeEach(() => {
   counter = new ThroughputCounter({ store, clock, names: systemNames, emitter: { emit: () => undefined } });
 });
 const minute = () => Math.floor(clock.now() / MINUTE_MS);
-const ended = (event: string, capability: string, more: object = {}, redelivered = false) => ({
-  event,
-  text: JSON.stringify({ event, capability, at: new Date(clock.now()).toISOString(), ...more }),
-  redelivered,
-});
+const ended = (event: string, capability: string, more: object = {}) => ({ event, capability, ...more }) as never;
 
-it('counts only finished tasks and the errors of tools', async () => {
-  counter.count([
+it('counts finished tasks and the errors of tools', async () => {
+  const events = [
     ended('task.completed', 'build', { duration_ms: 100 }),
     ended('task.completed', 'deploy', { duration_ms: 7 }),
     ended('task.retrying', 'build'),
     ended('task.dead', 'build'),
     ended('task.dead', 'docs', { reason: 'dependency_failed' }),
-    ended('task.started', 'build'),
     ended('task.tool_failed', 'build'),
     ended('task.tool_failed', 'build'),
-    ended('task.completed', 'build', { duration_ms: 100 }, true),
-  ]);
+  ];
+  for (const event of events) counter.count(event);
   await counter.stop();
   const [now] = await store.read(minute(), minute());
   expect(now).toEqual(
@@ -47,42 +43,32 @@ it('counts only finished tasks and the errors of tools', async () => {
   );
 });
 
-it('stores a total for an idle minute, and none for a minute in which it did not run', async () => {
+it('counts an event in the minute in which it happens', async () => {
+  counter.count(ended('task.dead', 'build'));
+  clock.advance(2 * MINUTE_MS);
+  counter.count(ended('task.dead', 'build'));
   await counter.stop();
-  const minutes = await store.read(minute() - 1, minute());
-  expect(minutes.map((counted) => counted.get(ALL)?.completed)).toEqual([undefined, 0]);
+  expect(throughputOf(minute() - 2, await store.read(minute() - 2, minute())).total.dead).toEqual([1, 0, 1]);
 });
 
-it('counts an event in the minute in which it happened, unless its timestamp is implausible', async () => {
-  const at = (ms: number) => ({ at: new Date(clock.now() + ms).toISOString() });
-  counter.count([
-    ended('task.dead', 'build', at(-3 * MINUTE_MS)),
-    ended('task.dead', 'build', at(MINUTE_MS)),
-    ended('task.dead', 'build', { at: 'yesterday' }),
-  ]);
-  await counter.stop();
-  const { total } = throughputOf(minute() - 3, await store.read(minute() - 3, minute()));
-  expect(total.dead).toEqual([1, 0, 0, 2]);
-});
-
-it('adds late events to a minute that it has evicted', async () => {
-  const late = ended('task.dead', 'build');
-  const then = minute();
-  counter.start();
-  counter.count([late]);
-  for (let s = 0; s < 300; s++) {
-    clock.advance(1000);
-    await new Promise(setImmediate);
+it('adds up the tasks of several processes, without an API server', async () => {
+  const settings = { MUSTER_PREFIX: 'counted', MUSTER_LOG_LEVEL: 'silent' };
+  const client = await connect({ memory: true, settings });
+  const echo = capability('echo').handle(() => 1);
+  for (const id of ['ann', 'bob']) {
+    const running = await agent(id, echo).start({ memory: true, settings });
+    await client.result(await client.submit('echo'));
+    await running.stop();
   }
-  counter.count([late]);
-  await counter.stop();
-  expect((await store.read(then, then))[0]!.get('build')).toEqual(counts(0, 2));
+  const now = Math.floor(Date.now() / MINUTE_MS);
+  const { total } = throughputOf(now - 1, await client.instance.ports.throughput.read(now - 1, now));
+  await client.close();
+  expect(total.completed[0]! + total.completed[1]!).toBe(2);
 });
 
 it('retries counts that the store rejected', async () => {
   const put = jest.spyOn(store, 'put').mockRejectedValueOnce(new Error('away'));
-  counter.start();
-  counter.count([ended('task.dead', 'build')]);
+  counter.count(ended('task.dead', 'build'));
   clock.advance(1000);
   await new Promise(setImmediate);
   expect(put).toHaveBeenCalledTimes(1);
@@ -91,7 +77,7 @@ it('retries counts that the store rejected', async () => {
 });
 
 it('counts any number of capabilities in the total, and lists a bounded number', async () => {
-  counter.count(Array.from({ length: 1000 }, (_, i) => ended('task.dead', `c${i}`)));
+  for (let i = 0; i < 1000; i++) counter.count(ended('task.dead', `c${i}`));
   await counter.stop();
   const seen = throughputOf(minute(), await store.read(minute(), minute()));
   expect([seen.total.dead, seen.capabilities.length]).toEqual([[1000], 200]);

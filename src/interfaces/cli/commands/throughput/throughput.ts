@@ -28,7 +28,7 @@ export async function throughput(output: Output, _words: Args, options: Options)
 }
 
 function linesOf({ total, capabilities }: Throughput): string | string[] {
-  if (capabilities.length === 0) return 'No tasks finished in this period, or no API was running to count them.';
+  if (capabilities.length === 0) return 'No tasks finished in this period.';
   const rows = [...capabilities, { capability: 'all', ...total }].map(({ capability, ...series }) => [
     capability,
     String(sum(series.completed)),
