@@ -176,8 +176,9 @@ async function inspect({ ports: { bus } }: CoreInstance, queue: string): Promise
  * process reads the stores even without access to RabbitMQ.
  */
 export async function isIngestQueueRead({ config, inspectQueues }: CoreReader, clock: Clock): Promise<boolean> {
+  const queues = [ingestQueue(config.MUSTER_PREFIX), submitQueue(config.MUSTER_PREFIX)];
   const read = async (): Promise<QueueState> =>
-    (await inspectQueues([ingestQueue(config.MUSTER_PREFIX)]))[0] ?? NO_QUEUE;
+    (await inspectQueues(queues)).find((state) => state !== undefined && state.messages > 0) ?? NO_QUEUE;
   const patience = { signal: undefined, giveUpAt: clock.monotonic() + MAX_WAIT_MS };
   try {
     return (await waitForQueue(clock, read, patience)).messages === 0;

@@ -7,7 +7,7 @@ local function kind_of_wait(task)
   if state == 'ready' then return task.withheld_by and 'withheld' or 'ready' end
   if state == 'limited' then return 'limited' end
   if state == 'scheduled' or state == 'retrying' then return 'delayed' end
-  if state == 'blocked' and (task.approval or task.order_key) then return 'blocked' end
+  if state == 'blocked' then return task.approval and 'blocked' or task.order_key and 'ordered' or nil end
 end
 
 -- `task`: the result of read_task. -> the name of its group | nil: it does not wait

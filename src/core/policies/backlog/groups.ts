@@ -7,15 +7,15 @@ import { chosenRelease, type Needs, readRoute } from '../../queue/routing/names.
 
 /**
  * withheld: ready, but without a message because of a pause, a breaker or a suspected crash. limited: at a limit or a
- * lock. delayed: scheduled or retrying. blocked: only tasks that need an approval or have an order key.
+ * lock. delayed: scheduled or retrying. blocked: only tasks that need an approval. ordered: behind an order key.
  */
-export type WaitKind = 'ready' | 'withheld' | 'limited' | 'delayed' | 'blocked';
+export type WaitKind = 'ready' | 'withheld' | 'limited' | 'delayed' | 'blocked' | 'ordered';
 
 export interface StoredGroup {
   /** '<route> <class> <kind>' */
   readonly name: string;
   readonly count: number;
-  /** In ms: when its first task became ready, is due if it is delayed, or was submitted if it is limited or blocked. */
+  /** In ms: when its first task became ready, is due if it is delayed, or otherwise was submitted. */
   readonly since: number;
   /** The id of that task. */
   readonly first: string;

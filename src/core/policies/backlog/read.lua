@@ -13,7 +13,7 @@ local is_more = #names > max_groups
 names[max_groups + 1] = nil
 
 local groups, is_outdated = {}, false
-local totals = { ready = 0, withheld = 0, limited = 0, delayed = 0, blocked = 0 }
+local totals = { ready = 0, withheld = 0, limited = 0, delayed = 0, blocked = 0, ordered = 0 }
 for _, name in ipairs(names) do
   local first, since = unpack(redis.call('ZRANGE', KEY.backlogGroup(name), 0, 0, 'WITHSCORES'))
   if first then

@@ -88,7 +88,7 @@ export const TaskNotFound = defineError(
   'TASK_NOT_FOUND',
   { status: 404, retryable: false },
   (id: string) =>
-    `No task or run '${id}' is stored. It was never accepted, it was published seconds ago, a cap keeps it in RabbitMQ, or its retention period has expired. Run 'muster task list' to see the stored tasks, with --source-id to find a message's id or a key.`,
+    `No task or run '${id}' is stored. Run 'muster task why ${id}' for the cause, or 'muster task list' to see the stored tasks, with --source-id to find a message's id or a key.`,
 );
 export const TreeCancelled = defineError(
   'TREE_CANCELLED',

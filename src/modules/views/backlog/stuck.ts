@@ -18,7 +18,7 @@ import type { Need } from '../overview/contract.js';
 import type { CrashingTask } from '../overview/store.js';
 import type { Hung } from './hung.js';
 import { STALL_MS, type Work } from './read.js';
-import { isGated, type Wait } from './waits.js';
+import { countBy, isGated, orderedTasks, type Wait } from './waits.js';
 
 /** Longer than a restart of an agent takes. */
 const UNAVAILABLE_MS = 60_000;
@@ -122,7 +122,7 @@ const cancelCommand = (filter: Filter): string => `muster task cancel ${flagsOf(
 function unoffered(waits: Waits, offline: readonly AgentRecord[], work: Work): Need {
   const { capability } = waits[0]!;
   const need = { kind: 'no_agent', ...withSelected(ofCapability(waits), work) } as const;
-  const waiting = waitText(need.count, work);
+  const waiting = waitText(need.count + (countBy(work.waits, orderedTasks).get(capability) ?? 0), work);
   if (offline.length > 0) {
     const who =
       offline.length === 1

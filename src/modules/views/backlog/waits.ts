@@ -63,6 +63,7 @@ export const isGated = ({ reason }: WaitCause): boolean => reason === 'capabilit
 
 function reasonOf({ kind }: BacklogGroup, cause: WaitCause): Wait['reason'] {
   if (kind === 'ready' || (kind === 'withheld' && isGated(cause))) return cause.reason;
+  if (kind === 'ordered') return 'blocked';
   return kind === 'delayed' ? 'scheduled' : kind;
 }
 
@@ -129,3 +130,6 @@ export function countBy(waits: readonly Wait[], tasksOf: (wait: Wait) => number)
 
 export const readyTasks = (wait: Wait): number => (isReady(wait) ? wait.count : 0);
 export const limitedTasks = ({ kind, count }: Wait): number => (kind === 'limited' ? count : 0);
+export const orderedTasks = ({ kind, count }: Wait): number => (kind === 'ordered' ? count : 0);
+/** The tasks that `muster status` counts as waiting. */
+export const waitingTasks = (wait: Wait): number => readyTasks(wait) + orderedTasks(wait);

@@ -84,9 +84,9 @@ export type Need = z.infer<typeof need>;
 
 export const capabilityState = z.strictObject({
   capability: z.string(),
-  waiting: z.int().meta({ description: 'The number of ready tasks that no agent has claimed.' }),
+  waiting: z.int().meta({ description: 'Ready tasks that no agent has claimed, and tasks behind an order key.' }),
   waiting_is_more: z.literal(true).optional().meta({ description: 'Set if `waiting` is a lower bound.' }),
-  waiting_since: z.string().optional().meta({ description: 'When the oldest of these tasks became ready.' }),
+  waiting_since: z.string().optional().meta({ description: 'When the oldest of the ready tasks became ready.' }),
   startable: z.int().optional().meta({
     description: 'The number of waiting and limited tasks that more agents would start. Absent if there are none.',
   }),

@@ -25,7 +25,7 @@ import type { WatchedTrigger } from '../../automation/triggers/rules.js';
 import type { PendingAction } from '../../collaboration/sessions/pending.js';
 import type { Work } from '../backlog/read.js';
 import { stuckNeeds, waitText } from '../backlog/stuck.js';
-import { countBy, limitedTasks, readyTasks, type Wait } from '../backlog/waits.js';
+import { countBy, limitedTasks, waitingTasks, type Wait } from '../backlog/waits.js';
 import { addTo, nothing, typicalMs } from '../throughput/rules.js';
 import { ALL, type Counts } from '../throughput/store.js';
 import { blockedLimitNeeds } from './blocked-limits.js';
@@ -333,12 +333,12 @@ function failureNeed(group: FailureGroup, { successes, failuresAreMore, releases
   };
 }
 
-const readyOf = (capability: string, { waits }: Pick<Fleet, 'waits'>): number =>
-  tasksIn(waits.filter((wait) => wait.capability === capability && isReady(wait)));
+const waitingOf = (capability: string, { waits }: Pick<Fleet, 'waits'>): number =>
+  countBy(waits, waitingTasks).get(capability) ?? 0;
 
 function behindBreaker(capability: string, release: string | undefined, fleet: Fleet): number {
   const isStopped = ({ kind, reason }: Wait): boolean => kind === 'withheld' || reason === 'breaker_open';
-  return readyOf(capability, { waits: release === undefined ? fleet.waits : fleet.waits.filter(isStopped) });
+  return waitingOf(capability, { waits: release === undefined ? fleet.waits : fleet.waits.filter(isStopped) });
 }
 
 const andWait = (tasks: number, fleet: Fleet): string => (tasks === 0 ? '' : `, ${waitText(tasks, fleet)}`);
@@ -393,7 +393,7 @@ function breakerNeeds(fleet: Fleet): Need[] {
 
 function pausedNeed(capability: string, { by, reason, since }: Pause, fleet: Fleet): Need {
   const { keyLabels } = fleet;
-  const waits = readyOf(capability, fleet);
+  const waits = waitingOf(capability, fleet);
   return {
     kind: 'paused',
     title: `${capability} is paused${andWait(waits, fleet)}`,
@@ -450,7 +450,7 @@ function capabilitiesOf(
 ): Pick<Overview, 'capabilities' | 'idle'> {
   const troubled = new Set(needs.filter(({ kind }) => kind !== 'approval').map(({ capability }) => capability));
   const offers = offersOf(records);
-  const [waiting, atLimits] = [countBy(waits, readyTasks), countBy(waits, limitedTasks)];
+  const [waiting, atLimits] = [countBy(waits, waitingTasks), countBy(waits, limitedTasks)];
   const startable = countBy(waits, (wait) => wait.startable);
   const ready = Map.groupBy(waits.filter(isReady), ({ capability }) => capability);
   const stateOf = (capability: string): CapabilityState => {

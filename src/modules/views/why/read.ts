@@ -2,6 +2,7 @@
 
 import { type ErrorRecord, errorRecord } from '../../../base/errors/record.js';
 import { inBatches } from '../../../base/in-batches.js';
+import { totalsByCap } from '../../../core/policies/backlog/waitlist/store.js';
 import { tenantOf } from '../../../core/policies/breakers/contract.js';
 import { fleetWideBreakers, releaseOfBreaker } from '../../../core/policies/breakers/rules.js';
 import { approvalKeyOf } from '../../../core/policies/budgets/rules.js';
@@ -72,6 +73,7 @@ export async function explain(stores: CoreReader, id: string): Promise<Why> {
     ...(await readFleet(stores)),
     id,
     whereabouts,
+    fullCaps: whereabouts === 'nowhere' ? [...totalsByCap(await stores.tasks.waitlists()).keys()] : [],
     refusal: refusal && refusalText(refusal),
     open: run?.status === 'open',
     dependencies: [],

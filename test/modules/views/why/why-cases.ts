@@ -23,7 +23,19 @@ export const unfinished: readonly Case[] = [
     'unknown_id',
     'nothing is stored',
     snapshot(undefined),
-    "No task 'r1' is stored: it was never accepted, it was published seconds ago, a cap keeps it in RabbitMQ, or its retention period has expired.",
+    "No task 'r1' is stored: it was never accepted, or its retention period has expired.",
+  ],
+  [
+    'unknown_id',
+    'a cap holds back published tasks',
+    snapshot(undefined, { fullCaps: ['mail'] }),
+    "No task 'r1' is stored, but it may be among the published tasks that wait in RabbitMQ for room in the backlog of mail.",
+  ],
+  [
+    'unknown_id',
+    'no manager reads published tasks',
+    snapshot(undefined, { whereabouts: 'unread', managers: 0 }),
+    "No task 'r1' is stored, but it may be among the published tasks that are still unread, because no manager is running: start one with 'muster manager'.",
   ],
   [
     'submission_unfinished',

@@ -52,6 +52,8 @@ export interface Relative {
 export interface WhySnapshot {
   /** Only for an id that is not stored. */
   readonly whereabouts?: Whereabouts | undefined;
+  /** Likewise: the caps that keep published tasks in RabbitMQ. */
+  readonly fullCaps?: readonly string[];
   /** For a missing task whose message was refused: what happened to it. */
   readonly refusal?: string | undefined;
   readonly id: string;

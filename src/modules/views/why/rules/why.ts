@@ -71,13 +71,18 @@ function answer(snapshot: WhySnapshot): Explained {
   };
 }
 
-function explainMissing({ id, open, whereabouts, refusal }: WhySnapshot): Explained {
+function explainMissing(snapshot: WhySnapshot): Explained {
+  const { id, open, whereabouts, refusal, managers, fullCaps = [] } = snapshot;
   if (whereabouts === 'outbox') {
     const sentence = `Committed, and waiting in the outbox of the application. If that lasts, ${RELAY_ADVICE}`;
     return { reason: 'submission_unfinished', sentence, facts: {} };
   }
   if (whereabouts === 'unread' && refusal === undefined) {
-    const sentence = `No task '${id}' is stored, but it may be among the published tasks that no manager has read; 'muster status' shows why`;
+    const cause =
+      managers === 0
+        ? `no manager is running${commandText(snapshot, START_MANAGER)}`
+        : 'the managers are overloaded or do not respond';
+    const sentence = `No task '${id}' is stored, but it may be among the published tasks that are still unread, because ${cause}`;
     return { reason: 'unknown_id', sentence, facts: {} };
   }
   if (whereabouts === 'undecided') {
@@ -91,9 +96,13 @@ function explainMissing({ id, open, whereabouts, refusal }: WhySnapshot): Explai
       facts: {},
     };
   }
+  if (fullCaps.length > 0 && refusal === undefined) {
+    const sentence = `No task '${id}' is stored, but it may be among the published tasks that wait in RabbitMQ for room in the backlog of ${fullCaps.join(', ')}`;
+    return { reason: 'unknown_id', sentence, facts: {} };
+  }
   return {
     reason: 'unknown_id',
-    sentence: `No task '${id}' is stored: ${refusal ?? 'it was never accepted, it was published seconds ago, a cap keeps it in RabbitMQ, or its retention period has expired'}`,
+    sentence: `No task '${id}' is stored: ${refusal ?? 'it was never accepted, or its retention period has expired'}`,
     facts: {},
   };
 }
