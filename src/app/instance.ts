@@ -34,9 +34,14 @@ export class Instance extends CoreInstance {
   readonly hosted = new Set<{ stop(): Promise<void> }>();
 
   /** Opens the mailbox and listens for outcomes. `name`: the agent id, 'client' or 'manager'. */
-  static async open(ports: Ports, config: Config, name: string): Promise<Instance> {
+  static async open(
+    ports: Ports,
+    config: Config,
+    name: string,
+    id = `${name}-${ports.names.name(6)}`,
+  ): Promise<Instance> {
     const modules = connectModules(ports, () => instance);
-    const instance: Instance = new Instance(ports, config, `${name}-${ports.names.name(6)}`, modules);
+    const instance: Instance = new Instance(ports, config, id, modules);
     await instance.start();
     return instance;
   }

@@ -7,6 +7,10 @@
 export const BUS_ONLY = 'bus:';
 /** The prefix of an HTTP agent. An API process claims and settles on its behalf. */
 export const OVER_HTTP = 'http:';
+/** The prefix of a manager that runs in an agent's process, because there is no other. */
+export const STAND_IN = 'manager-standin';
+
+export const isStandIn = (manager: string): boolean => manager.startsWith(STAND_IN);
 
 /**
  * The agent's id. '<agent>-<six characters>' has its own connections to Redis and RabbitMQ; 'bus:<agent>' and

@@ -45,7 +45,11 @@ it('gives back the memory of whatever is deleted', () => {
   };
   const first = ['SET s a', 'HSET h a 1', 'SADD m a', 'ZADD z 1 a', 'RPUSH l a', 'XADD x * a 1'];
   const bytes = run(first);
-  expect(run(['SET s long', 'HSET h a long b 2', 'SADD m b', 'ZADD z 2 b', 'RPUSH l b c', 'XADD x * b 2'])).toBeGreaterThan(bytes);
-  expect(run(['SET s a', 'HSET h a 1', 'HDEL h b', 'SREM m b', 'ZREM z b', 'LTRIM l 1 1', 'XTRIM x MAXLEN 1'])).toBe(bytes);
+  expect(
+    run(['SET s long', 'HSET h a long b 2', 'SADD m b', 'ZADD z 2 b', 'RPUSH l b c', 'XADD x * b 2']),
+  ).toBeGreaterThan(bytes);
+  expect(run(['SET s a', 'HSET h a 1', 'HDEL h b', 'SREM m b', 'ZREM z b', 'LTRIM l 1 1', 'XTRIM x MAXLEN 1'])).toBe(
+    bytes,
+  );
   expect(run(['RENAME h g', 'HDEL g a', 'LPOP l', 'HDEL none a', 'DEL s m z x'])).toBe(0);
 });

@@ -21,11 +21,12 @@ import {
   configOf,
   openInstance,
   openPorts,
-  watchOffers,
+  watchFleet,
 } from '../client/connect.js';
 import { waitToStart } from '../client/wait-to-start.js';
 import type { Instance } from '../instance.js';
 import { RunningAgent } from './agent.js';
+import { standInOf } from './stand-in.js';
 
 export interface AgentDefinition {
   /** The agent's id in the fleet. If two processes use the same id, the newer one replaces the older one. */
@@ -53,13 +54,17 @@ export function agent(
   const startOn = async (instance: Instance, closePorts: () => Promise<void>): Promise<RunningAgent> => {
     try {
       if (instance.config.MUSTER_STARTUP === 'wait') await requireInboxOrManager(instance, id);
+      const standIn = standInOf(instance);
       let closeMetrics = async (): Promise<void> => {};
       const running = await RunningAgent.start(id, list, options, instance, async () => {
+        await standIn?.stop();
         // Closed last, so that health probes get a response while the agent drains.
         await closeMetrics();
         await instance.stopHosted();
         await closePorts();
       });
+      // A signal may have stopped the agent already.
+      if (!instance.closed) void standIn?.start();
       closeMetrics = await serveMetrics(running, instance.config.MUSTER_METRICS_PORT);
       return running;
     } catch (error) {
@@ -96,7 +101,7 @@ export function agent(
     const ports = await openPorts(config, id, over.memory, 'agent', options.name ?? poolOf(config) ?? id, over.hooks);
     try {
       const instance = await openInstance(ports, config, id);
-      watchOffers(instance);
+      watchFleet(instance);
       return await startOn(instance, () => ports.close());
     } catch (error) {
       await ports.close();

@@ -23,13 +23,14 @@ import type { Tracing } from '../telemetry/tracing-sdk.js';
 import { Client } from './client.js';
 import { defaultName } from './default-name.js';
 import { type Hooks, readHooks } from './hooks.js';
+import { watchManagers } from './manager-watch.js';
 import { checkFallback, endFallback, reportFallback, watchFallback } from './memory-fallback.js';
 import { parts } from './parts.js';
 import { endOnSignal } from './signals.js';
 import { waitToStart } from './wait-to-start.js';
 
 /** Loaded by the first connection to servers, together with amqplib and ioredis. */
-const servers = () => require('./servers.js') as typeof import('./servers.js');
+export const servers = () => require('./servers.js') as typeof import('./servers.js');
 
 /** Loads the engine on first use, so that a program that only declares capabilities does not. */
 export const openInstance: typeof Instance.open = (...args) =>
@@ -79,7 +80,7 @@ export async function openClient(
   const ports = await openPorts(config, name, options.memory, 'client', name, options.hooks);
   try {
     const instance = await openInstance(ports, config, options.name ?? (await defaultName(ports, config, usualName)));
-    watchOffers(instance);
+    watchFleet(instance);
     if (ports.unscraped !== undefined && options.hooks?.metrics === undefined)
       instance.endUnscraped = servers().countUnscraped(ports.unscraped, instance.emitter, ports.clock);
     const close = async (): Promise<void> => {
@@ -110,11 +111,12 @@ function drainListenersOnSignal({ listeners, config }: Instance): void {
   };
 }
 
-/** Warns of submitted tasks that no agent can take, if the log level includes warnings. */
-export function watchOffers(instance: Instance): void {
+/** Warns of submitted tasks that no agent can take, and of a missing manager, if the log level includes warnings. */
+export function watchFleet(instance: Instance): void {
   const { ports, emitter, config } = instance;
   if (!logged(logLevelOf(config))('task.unoffered')) return;
   instance.offerWatch = new OfferWatch({ ...ports, emitter });
+  if (ports.redis !== undefined) watchManagers(instance);
 }
 
 const logLevelOf = ({ MUSTER_LOG_LEVEL: level }: Config): LogLevel =>

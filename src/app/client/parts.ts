@@ -4,6 +4,7 @@
 const all = {
   tracing: () => import('../telemetry/tracing-sdk.js'),
   loki: () => import('../telemetry/loki.js'),
+  manager: () => import('../manager/manager.js'),
   memory: async () => ({ stores: await import('../memory-stores.js'), manager: await import('../manager/manager.js') }),
 };
 

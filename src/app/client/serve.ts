@@ -10,8 +10,8 @@ import { waitToStart } from './wait-to-start.js';
 export type { Manager };
 
 /**
- * Starts a manager in this process, as `muster manager` does, and resolves once all its services run. Every
- * installation needs at least one; `muster up` and in-memory clients include one. `metricsPort` overrides
+ * Starts a manager in this process, as `muster manager` does, and resolves once all its services run. Production
+ * needs at least one; `muster up` and in-memory clients include one, and otherwise an agent stands in. `metricsPort` overrides
  * MUSTER_METRICS_PORT. Rejects like connect().
  */
 export async function serve(options: ConnectOptions & { readonly metricsPort?: number } = {}): Promise<Manager> {

@@ -15,14 +15,15 @@ export interface Manager {
   stop(): Promise<void>;
 }
 
-/** Starts a manager. `metricsPort` 0: no metrics. */
+/** Starts a manager. `metricsPort` 0: no metrics. `id`: that of a stand-in. */
 export async function startManager(
   ports: Ports,
   config: Config,
   metricsPort: number,
   closePorts: () => Promise<void>,
+  id?: string,
 ): Promise<Manager> {
-  const instance = await Instance.open(ports, config, 'manager');
+  const instance = await Instance.open(ports, config, 'manager', id);
   let stopServices: (() => Promise<void>) | undefined;
   let metrics: MetricsEndpoint | undefined;
   const end = async (): Promise<void> => {

@@ -1,6 +1,7 @@
 // The background services of a manager. All managers run them concurrently, so each service must be safe under that.
 
 import { repeat, type Service } from '../../base/async/service.js';
+import { isStandIn } from '../../base/instances.js';
 import { blobSweeper } from '../../core/data/blobs/sweeper.js';
 import { outputMerger } from '../../core/data/output/merger.js';
 import { outputSweeper } from '../../core/data/output/sweeper.js';
@@ -69,6 +70,8 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
   const { MUSTER_HEALTH_POLL_MS, MUSTER_TOPOLOGY } = instance.config;
   const settling = await settleForDeps(instance);
   const held = new HeldMessages(instance);
+  // These services delete or judge by settings that only a manager has, and that the installation does not store.
+  const unlessStandIn = (...services: Service[]): Service[] => (isStandIn(instance.id) ? [] : services);
   return [
     retentionProposer(instance),
     lease(instance),
@@ -88,7 +91,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     triggerWatcher(instance),
     triggerListener(instance),
     voteCloser(instance),
-    threadArchiver(instance),
+    ...unlessStandIn(threadArchiver(instance)),
     outputSweeper(instance),
     outputMerger(instance),
     graphSweeper(instance),
@@ -101,7 +104,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     lockSweeper(instance),
     leftLocks(instance),
     deadlockDetector(instance),
-    ...(MUSTER_HEALTH_POLL_MS > 0 ? [healthPoller(instance)] : []),
+    ...(MUSTER_HEALTH_POLL_MS > 0 ? unlessStandIn(healthPoller(instance)) : []),
     taskIndexer(instance),
     overflowCounter(instance),
     waitlistKeeper(instance),
@@ -129,9 +132,9 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     ...partitionExtender(instance),
     ...(instance.ports.redis === undefined
       ? []
-      : [serverWatch(instance), memoryRecorder(instance), ...lossyServerWatch(instance)]),
+      : unlessStandIn(serverWatch(instance), memoryRecorder(instance), ...lossyServerWatch(instance))),
     ...(MUSTER_TOPOLOGY === 'create'
-      ? [agentQueues(instance), unusedQueues(instance), expiredAddresses(instance)]
+      ? [agentQueues(instance), ...unlessStandIn(unusedQueues(instance), expiredAddresses(instance))]
       : []),
   ];
 }

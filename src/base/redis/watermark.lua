@@ -19,7 +19,9 @@ local function above_watermark(percent)
     end
     local max = bytes('maxmemory')
     memory = { 'full', max > 0 and bytes('used_memory') - bytes('mem_not_counted_for_evict') or 0, max }
-    if bytes('embedded') == 1 then memory[4], memory[5] = false, 1 end
+    if bytes('embedded') == 1 then
+      memory[4], memory[5] = false, 1
+    end
     if max == 0 then
       -- Redis hides the figures from scripts, or has no limit: use those that a manager has recorded, if any.
       local recorded = redis.call('GET', KEY.memory)

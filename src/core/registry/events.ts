@@ -64,6 +64,22 @@ export const registryEvents = {
     level: 'warn',
     message: (e) => `agent ${e.agent} is ${e.health}${e.error === undefined ? '' : `: ${e.error}`}`,
   }),
+  /** No manager was running, so an agent has started one in its own process. */
+  'manager.stood_in': event<{ readonly agent: string; readonly manager: string }>({
+    level: 'info',
+    message: (e) => `no manager is running, so agent ${e.agent} stands in as ${e.manager}`,
+  }),
+  /** The agent has stopped that manager, because another runs or the agent is stopping. */
+  'manager.stepped_down': event<{ readonly agent: string; readonly manager: string }>({
+    level: 'info',
+    message: (e) => `agent ${e.agent} no longer stands in for a manager`,
+  }),
+  /** For the duration of a lease, this process has found neither a manager nor an agent that stands in. */
+  'manager.missing': event<Record<never, never>>({
+    level: 'warn',
+    message: () =>
+      "no manager is running, and no agent stands in, so delays, schedules, deadlines, replies and dead letters wait; start one with 'muster manager'",
+  }),
   /** The registry was searched. Not published. */
   'registry.lookup': event<{ readonly duration_ms: number; readonly found: number }>({
     level: 'debug',

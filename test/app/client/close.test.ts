@@ -6,10 +6,10 @@ const open = () => connect({ memory: true, settings: { MUSTER_PREFIX: 'close', M
 it('lets a running task finish and use the client, and then ends its agent', async () => {
   const [client, observer] = [await open(), await open()];
   const [started, closing] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-  const pay = capability('pay').handle(async (_, { task }) => {
+  const pay = capability('pay').handle(async (_, context) => {
     started.resolve();
     await closing.promise;
-    return (await client.task(task.id))?.status;
+    return (await client.task(context.id))?.status;
   });
   const running = await agent('cashier', pay).start(client);
   const { id } = await client.submit('pay');

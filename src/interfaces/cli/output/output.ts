@@ -2,9 +2,9 @@
 // Notes, progress and errors go to stderr. Colours are used only on terminals.
 
 import { writeSync } from 'node:fs';
-import { isShuttingDown } from '../../../base/process/signals.js';
 import colors from 'picocolors';
 import { unicodeEscape } from '../../../base/json/text.js';
+import { isShuttingDown } from '../../../base/process/signals.js';
 import { redactPayload } from '../../../base/telemetry/redact.js';
 import { logsOnlyJson, statusLine } from '../../../base/telemetry/status-line.js';
 

@@ -2,9 +2,9 @@
 
 import { Client } from '../../../app/client/client.js';
 import { Instance } from '../../../app/instance.js';
-import { countingThroughput } from '../../../app/telemetry/throughput.js';
 import { startManager } from '../../../app/manager/manager.js';
 import { MemoryWorld, portsOf } from '../../../app/memory-stores.js';
+import { countingThroughput } from '../../../app/telemetry/throughput.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { isolatedConfig } from '../../../base/process/config.js';
 import { openAccess } from '../../../core/access/open.js';

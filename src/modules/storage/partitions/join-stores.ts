@@ -192,6 +192,7 @@ function joinOverviewStores(stores: readonly OverviewStore[]): OverviewStore {
     },
     recordMemory: async (limit) => (await router.available((store) => store.recordMemory(limit))).includes(true),
     lastLoss: async () => Math.max(0, ...(await router.available((store) => store.lastLoss()))),
+    hasDatabase: () => router.first.hasDatabase(),
     keyLabel: (id) => router.first.keyLabel(id),
     async countDeferred() {
       const answers = await router.all((store) => store.countDeferred());

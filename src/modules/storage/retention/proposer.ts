@@ -1,8 +1,9 @@
 // Publishes a manager's retention settings. The longest proposal applies, so managers that disagree during a rolling
 // deployment delete nothing early. For a setting that it omits, a manager proposes the period in force, so a period is
-// shortened only when all managers state a shorter one.
+// shortened only when all managers state a shorter one. An agent that stands in for a manager shortens none.
 
 import { repeat, reportFailure, type Service } from '../../../base/async/service.js';
+import { isStandIn } from '../../../base/instances.js';
 import { type Proposal, SAVED_PERIODS } from '../../../core/ports/retention/store.js';
 import type { RetentionHost } from './ports.js';
 import { atLeast, DEFAULT_POLICY, longest, policyOf } from './rules.js';
@@ -34,7 +35,9 @@ export function retentionProposer({ id, ports, config, emitter }: RetentionHost)
     );
     if (renewals > 0 && Object.keys(stored).length === 0) kept.push([BEFORE_LOSS, { ...retention.known, renewals }]);
     const inForce = longest([DEFAULT_POLICY, ...Object.values(stored), ...kept.map(([, proposal]) => proposal)])!;
-    const proposals = { ...Object.fromEntries(kept), [id]: { ...policyOf(config, atLeast(inForce, saved)), renewals } };
+    const known = atLeast(inForce, saved);
+    const own = isStandIn(id) ? longest([known, policyOf(config)])! : policyOf(config, known);
+    const proposals = { ...Object.fromEntries(kept), [id]: { ...own, renewals } };
     if (!(await retention.swap(stored, proposals))) return renew();
     seen = new Map(kept.map(([manager, one]) => [manager, { renewals: one.renewals, at: seenAt(manager, one) }]));
     renewals += 1;

@@ -7,6 +7,7 @@ import { inBatches } from '../../../base/in-batches.js';
 import { writeAll } from '../../../base/redis/commands.js';
 import { pairs } from '../../../base/redis/fields.js';
 import { isInProcess } from '../../../base/redis/in-process.js';
+import type { KeysOf } from '../../../base/redis/keys.js';
 import { type MemoryUse, memoryOf } from '../../../base/redis/memory.js';
 import { loadScript, runScript, type ScriptRunner, scriptRunner } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
@@ -14,6 +15,7 @@ import type { CoreKeys } from '../../../core/catalog.js';
 import { SUSPECTS } from '../../../core/policies/suspects/rules.js';
 import { CHANGED_CODE_ERRORS } from '../../../core/queue/attempt/rules/verdict.js';
 import { EPOCH } from '../../../core/queue/task/keys.js';
+import type { recoveryKeys } from '../../storage/recovery/keys.js';
 import { type Deferred, MAX_DEFERRAL_MS, MAX_SCANNED } from './deferred.js';
 import type { OverviewKeys } from './keys.js';
 import type { Fields } from './server-rules.js';
@@ -40,14 +42,15 @@ const BATCH = 50;
 /** For each priority: how many of the most recently lost suspects are checked for crashes. */
 const MAX_SUSPECTS = 500;
 
+type Keys = OverviewKeys & CoreKeys & KeysOf<typeof recoveryKeys>;
 type Count = [name: string, tasks: number];
 
 export class RedisOverviewStore implements OverviewStore {
   readonly #redis: Redis;
-  readonly #keys: OverviewKeys & CoreKeys;
+  readonly #keys: Keys;
   readonly #run: ScriptRunner<typeof scripts>;
 
-  constructor(redis: Redis, keys: OverviewKeys & CoreKeys) {
+  constructor(redis: Redis, keys: Keys) {
     this.#redis = redis;
     this.#keys = keys;
     this.#run = scriptRunner(redis, scripts, keys.prefix, undefined, 0);
@@ -161,6 +164,10 @@ export class RedisOverviewStore implements OverviewStore {
 
   async lastLoss(): Promise<number> {
     return Number(await withStoreErrors(() => this.#redis.hget(this.#keys.epoch, EPOCH.lost_at.stored), 'epoch'));
+  }
+
+  async hasDatabase(): Promise<boolean> {
+    return (await withStoreErrors(() => this.#redis.hexists(this.#keys.recovery, 'database'), 'recovery')) === 1;
   }
 
   countApprovals(): Promise<number> {

@@ -54,6 +54,8 @@ export interface OverviewStore {
   countDeferred(): Promise<Deferred>;
   /** Counts the tasks that these instances run, and lists those that have been quiet since `before` or longer. */
   running(instances: readonly string[], before: number): Promise<Running>;
+  /** Whether a manager has recorded a PostgreSQL database for the installation. */
+  hasDatabase(): Promise<boolean>;
   /** The tasks that were lost at least `minLostAlone` times as the only suspect, and run or wait for a process. */
   crashing(minLostAlone: number): Promise<readonly CrashingTask[]>;
   /** The slots reserved for P0 tasks, by agent that offers the capability. Agents without such slots are omitted. */

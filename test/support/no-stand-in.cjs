@@ -1,0 +1,2 @@
+// Many tests start agents without a manager, and rely on its work not being done. A test of stand-ins sets it to 'on'.
+process.env.MUSTER_STAND_IN = 'off';
