@@ -13,7 +13,7 @@ const swc = [
 
 const support = (...files) => files.map((file) => `<rootDir>/test/support/${file}`);
 /** Not `setupFiles`, which Jest always loads in its sandbox. */
-const SETUP = support('seed.cjs', 'hide-addresses.cjs', 'no-stand-in.cjs', 'declarations.cjs');
+const SETUP = support('seed.cjs', 'hide-addresses.cjs', 'fleet-settings.cjs', 'declarations.cjs');
 
 /** Node can require() these, but Jest's sandbox cannot. */
 const ES_MODULES = [

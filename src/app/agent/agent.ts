@@ -20,6 +20,8 @@ import { rescueAll } from '../../core/queue/attempt/rescue.js';
 import { recordSuccesses } from '../../core/queue/dead-letters/last-success.js';
 import { whileJoining } from '../../core/queue/deliver/agent-queues.js';
 import { TaskCancelled } from '../../core/queue/task/errors.js';
+import type { AgentCard, AgentRecord } from '../../core/registry/contract.js';
+import { joinAsReplica } from '../../core/registry/replicas.js';
 import type { RegistryChange } from '../../core/registry/store.js';
 import { type AgentOptions, cardOf } from '../../core/worker/agent-options.js';
 import type { Offer } from '../../core/worker/capability.js';
@@ -62,6 +64,13 @@ export class RunningAgent {
   readonly #broadcasts: KeptBroadcasts;
   readonly #draining: Draining;
   readonly #closePorts: () => Promise<void>;
+  /** Whether it runs beside other processes with the SDK that have its id, instead of replacing them. */
+  #hasReplicas = false;
+  /** The id of its record in the registry: that of the agent, or a numbered one while it is a replica. */
+  #recordId: string;
+  #offReplicaInbox: Cancel | undefined;
+  /** The latest attempt to take over the agent's id. Never rejects. */
+  #takingOver: Promise<void> = Promise.resolve();
   #offs: Cancel[] = [];
   #offSignals: Cancel = () => undefined;
   #stopping: Promise<void> | undefined;
@@ -75,7 +84,7 @@ export class RunningAgent {
   #changes = 0;
   #ending: 'stopped' | 'replaced' = 'stopped';
   readonly #end = Promise.withResolvers<'stopped' | 'replaced'>();
-  /** Resolves once the agent has left permanently. 'replaced': another process joined under the same id. */
+  /** Resolves once the agent has left permanently. 'replaced': a process that is no replica took its id. */
   readonly ended = this.#end.promise;
 
   private constructor(
@@ -88,6 +97,7 @@ export class RunningAgent {
     const { Draining, Intake, KeptBroadcasts, Lease, Responder } =
       require('./worker.js') as typeof import('./worker.js');
     this.id = id;
+    this.#recordId = id;
     this.#instance = instance;
     instance.agentId = id;
     this.#offers = new Map(offers.map((offer) => [offer.name, offer]));
@@ -137,7 +147,7 @@ export class RunningAgent {
         for (const listener of this.#busyListeners) listener(busy);
       },
     });
-    this.#draining = new Draining(id, { instance, intake: this.#intake });
+    this.#draining = new Draining(() => this.#recordId, { instance, intake: this.#intake });
     this.#lease = new Lease({
       agents: ports.agents,
       clock: ports.clock,
@@ -177,11 +187,13 @@ export class RunningAgent {
     options: AgentOptions,
     instance: Instance,
     closePorts: () => Promise<void>,
+    hasReplicas = false,
   ): Promise<RunningAgent> {
     validate(agentName, id, 'The agent id');
     if (new Set(offers.map((offer) => offer.name)).size !== offers.length)
       throw InvalidInput(`Agent '${id}'`, 'it offers a capability twice');
     const agent = new RunningAgent(id, offers, options, instance, closePorts);
+    agent.#hasReplicas = hasReplicas;
     try {
       for (const offer of offers) offer.checkSettings?.(instance.config);
       await agent.#begin();
@@ -245,27 +257,54 @@ export class RunningAgent {
     return Math.min(this.#options.reserveP0 ?? 0, this.capacity - 1);
   }
 
-  async #join(): Promise<void> {
-    const { ports, config, emitter } = this.#instance;
+  get #card(): AgentCard {
+    const { ports, config } = this.#instance;
     const capabilities = [...this.#offers.values()].map((offer) => offer.record);
     const reserved = this.#reserved;
     const login = rosterLoginOf(config);
     const pools = [...new Set([this.#options.pool ?? [], login?.kind === 'pool' ? login.name : []].flat())];
-    const card = {
+    return {
       ...cardOf(this.id, this.#options, capabilities, this.capacity),
       process_id: ports.names.process,
       ...(pools.length > 0 && { pools }),
       ...(reserved > 0 && { reserve_p0: reserved }),
       ...(this.#intake.lazy !== undefined && { queues_on_demand: true }),
     };
-    const { updated_at } = await ports.agents.join(card, this.#instance.id, 'full', config.MUSTER_LEASE_MS);
+  }
+
+  async #join(): Promise<void> {
+    const { ports, config, id } = this.#instance;
+    const isReplica = this.#hasReplicas && ((await ports.agents.find(this.id))?.kind ?? 'full') === 'full';
+    this.#onJoined(
+      isReplica
+        ? await joinAsReplica(ports.agents, this.#card, id, config.MUSTER_LEASE_MS)
+        : await ports.agents.join(this.#card, id, 'full', config.MUSTER_LEASE_MS),
+    );
+  }
+
+  #onJoined({ agent_id: agent, instance, updated_at }: AgentRecord): void {
+    if (agent !== this.#recordId) {
+      const { readReplicaInbox } = require('./worker.js') as typeof import('./worker.js');
+      this.#offReplicaInbox?.();
+      this.#offReplicaInbox = agent === this.id ? undefined : readReplicaInbox(this.#instance, agent);
+    }
+    this.#recordId = agent;
     this.#joinedAt = Date.parse(updated_at);
     this.#intake.joined();
-    emitter.emit('agent.joined', {
-      agent: this.id,
-      instance: this.#instance.id,
-      capabilities: capabilities.map((c) => c.name),
+    this.#instance.emitter.emit('agent.joined', { agent, instance, capabilities: [...this.#offers.keys()] });
+  }
+
+  /** Moves a replica to the agent's id, if that is free. */
+  #takeOver(): Promise<void> {
+    const { ports, config, id } = this.#instance;
+    const moving = this.#takingOver.then(async () => {
+      if (this.#recordId === this.id || this.#stopping !== undefined) return;
+      const moved = await ports.agents.joinIfFree(this.#card, id, config.MUSTER_LEASE_MS, 'running');
+      if (moved !== undefined) this.#onJoined(moved);
     });
+    // The caller reports a failure.
+    this.#takingOver = moving.catch(() => undefined);
+    return moving;
   }
 
   /**
@@ -280,7 +319,7 @@ export class RunningAgent {
       return this.#draining.repeat();
     }
     const { emitter, ports, taskCommands, id } = this.#instance;
-    emitter.emit('agent.left', { agent: this.id, instance: this.#instance.id, reason: 'lease_expired' });
+    emitter.emit('agent.left', { agent: this.#recordId, instance: id, reason: 'lease_expired' });
     const resume = this.#intake.runner.leaseLost();
     for (let waitMs = REAPED_MS; this.#stopping === undefined; waitMs = RETRY_DELAY_MS) {
       await sleep(ports.clock, waitMs);
@@ -292,7 +331,8 @@ export class RunningAgent {
         // Do not replace the process that replaced this one. The two would replace each other indefinitely, aborting
         // their running attempts each time.
         const found = await ports.agents.find(this.id);
-        if (found !== undefined && hasReplaced(found, id, this.#joinedAt)) {
+        const isCopy = this.#hasReplicas && found?.kind === 'full';
+        if (found !== undefined && !isCopy && hasReplaced(found, id, this.#joinedAt)) {
           this.#ending = 'replaced';
           emitter.emit('agent.replaced', { agent: this.id, instance: id, by: found.instance });
           void this.stop();
@@ -314,7 +354,7 @@ export class RunningAgent {
   async #rejoinIfForgotten(): Promise<boolean> {
     const { ports, emitter } = this.#instance;
     try {
-      if ((await ports.agents.find(this.id)) !== undefined || this.#stopping !== undefined) return false;
+      if ((await ports.agents.find(this.#recordId)) !== undefined || this.#stopping !== undefined) return false;
       await this.#join();
       await this.#intake.runner.abandonUnheld();
       return true;
@@ -333,11 +373,12 @@ export class RunningAgent {
     });
   }
 
-  /** Reads the pause and drain state from the registry, in case a notification was missed. */
+  /** Takes over a free id, and reads the pause and drain state from the registry, in case a notification was missed. */
   async #catchUp(): Promise<void> {
     const { agents } = this.#instance.ports;
+    if (this.#recordId !== this.id) await this.#takeOver();
     const seen = this.#changes;
-    const [paused, record] = await Promise.all([agents.paused(), agents.find(this.id)]);
+    const [paused, record] = await Promise.all([agents.paused(), agents.find(this.#recordId)]);
     // A notification that arrived during the read may be newer than the result.
     if (seen !== this.#changes) return this.#catchUp();
     if (this.#stopping !== undefined) return;
@@ -348,16 +389,12 @@ export class RunningAgent {
 
   #onChange(change: RegistryChange): void {
     if (change.kind === 'draining' || change.kind === 'paused' || change.kind === 'resumed') this.#changes += 1;
-    if (change.kind === 'draining' && change.agent_id === this.id && this.#stopping === undefined)
+    if (change.kind === 'draining' && change.agent_id === this.#recordId && this.#stopping === undefined)
       this.#draining.follow(change.draining);
-    if (
-      change.kind === 'left' &&
-      change.agent_id === this.id &&
-      change.instance === this.#instance.id &&
-      change.reason !== 'stopped'
-    ) {
+    if (change.kind === 'left' && change.instance === this.#instance.id && change.reason !== 'stopped') {
       void this.#rejoin('the registry dropped it');
     }
+    if (change.kind === 'left' && change.agent_id === this.id && this.#recordId !== this.id) this.#catchUpSoon();
     this.#intake.openCapabilities.onChange(change);
     this.#intake.releaseWatch?.onChange(change);
     this.#intake.lazy?.onChange(change);
@@ -432,7 +469,7 @@ export class RunningAgent {
       await within(
         ports.clock,
         CLEAN_UP_MS,
-        step('drain', () => ports.agents.setDraining(this.id, true, this.#instance.id)),
+        step('drain', () => ports.agents.setDraining(this.#recordId, true, this.#instance.id)),
       );
     await this.#idle(drainMs);
     this.#intake.runner.handBackAll(new Error(`Agent '${this.id}' is stopping.`));
@@ -443,13 +480,15 @@ export class RunningAgent {
       within(ports.clock, CLEAN_UP_MS, Promise.all([broadcastsStopped, uncached])),
     ]);
     await step('give back', () => this.#intake.release(this.#joinedAt !== 0));
+    if (this.#recordId !== this.id) await within(ports.clock, CLEAN_UP_MS, this.#takingOver);
+    this.#offReplicaInbox?.();
     for (const off of this.#offs) off();
     await step('stop lease', () => this.#lease.stop());
     // If Redis is unavailable, the lease simply expires.
     await step('leave', async () => {
       if (this.#joinedAt === 0) return;
-      await ports.agents.leave(this.id, this.#instance.id, 'stopped');
-      emitter.emit('agent.left', { agent: this.id, instance: this.#instance.id, reason: this.#ending });
+      await ports.agents.leave(this.#recordId, this.#instance.id, 'stopped');
+      emitter.emit('agent.left', { agent: this.#recordId, instance: this.#instance.id, reason: this.#ending });
     });
     leaveAgentQueues(this.#instance, this.id, [...this.#offers.keys()]);
     this.#responder.close();

@@ -29,7 +29,7 @@ import { RunningAgent } from './agent.js';
 import { standInOf } from './stand-in.js';
 
 export interface AgentDefinition {
-  /** The agent's id in the fleet. If two processes use the same id, the newer one replaces the older one. */
+  /** The agent's id in the fleet. Processes that use the same id are replicas, and share its work. */
   readonly id: string;
   /** The capabilities that the agent offers. */
   readonly offers: readonly Offer[];
@@ -56,13 +56,15 @@ export function agent(
       if (instance.config.MUSTER_STARTUP === 'wait') await requireInboxOrManager(instance, id);
       const standIn = standInOf(instance);
       let closeMetrics = async (): Promise<void> => {};
-      const running = await RunningAgent.start(id, list, options, instance, async () => {
+      const close = async (): Promise<void> => {
         await standIn?.stop();
         // Closed last, so that health probes get a response while the agent drains.
         await closeMetrics();
         await instance.stopHosted();
         await closePorts();
-      });
+      };
+      const hasReplicas = instance.config.MUSTER_REPLICAS === 'on';
+      const running = await RunningAgent.start(id, list, options, instance, close, hasReplicas);
       // A signal may have stopped the agent already.
       if (!instance.closed) void standIn?.start();
       closeMetrics = await serveMetrics(running, instance.config.MUSTER_METRICS_PORT);

@@ -257,6 +257,10 @@ export const settings = z.object({
     description:
       'drain: on SIGTERM or Ctrl-C, a program with agents finishes its running tasks and exits. off: the program handles signals itself.',
   }),
+  MUSTER_REPLICAS: z.enum(['on', 'off']).default('on').meta({
+    description:
+      'on: an agent with the SDK runs beside another that has its id, and they share the work. off: it replaces that agent.',
+  }),
   MUSTER_STAND_IN: z.enum(['on', 'off']).default('on').meta({
     description:
       "on: while no manager runs, an agent with the SDK runs one in its own process, if its login has a manager's permissions. off: it never does.",

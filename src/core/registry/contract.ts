@@ -186,9 +186,9 @@ export function areAllLazy(agents: readonly AgentRecord[]): boolean {
   return online.length > 0 && online.every(hasLazyQueues);
 }
 
-/** Whether this is a further process of an HTTP agent, whose id is then `agentOf(instance)`. */
-export const isReplica = ({ agent_id, instance, lease_ms }: AgentRecord): boolean =>
-  lease_ms !== undefined && agent_id !== agentOf(instance);
+/** Whether this is a further process of an agent (replicas.ts), whose id is then `agentOf(instance)`. */
+export const isReplica = ({ agent_id, instance }: AgentRecord): boolean =>
+  /--\d+$/.test(agent_id) && agent_id !== agentOf(instance);
 
 /** Whether the record is that of agent `id`, or of one of its replicas. */
 export const isProcessOf = (record: AgentRecord, id: string): boolean =>

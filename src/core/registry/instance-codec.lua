@@ -8,6 +8,12 @@ local function is_http_agent(instance) return string.sub(instance, 1, 5) == 'htt
 -- The replicas of an HTTP agent share its id. -> that id | nil: it is no HTTP agent
 local function http_agent_of(instance) return string.match(instance, '^http:(.*)%-%w+$') end
 
+-- `name`: the id of the instance's record. -> the id that it shares with its replicas
+local function shared_id_of(instance, name)
+  local is_numbered = name and string.find(name, '%-%-%d+$') and not is_bus_only(instance)
+  return http_agent_of(instance) or is_numbered and string.match(instance, '^(.*)%-%w+$') or name
+end
+
 -- The name under which all replicas of an HTTP agent receive notices.
 local function replicas_of(agent) return 'http:' .. agent end
 

@@ -35,6 +35,7 @@ local former_record = former_json and cjson.decode(former_json)
 if former_record and former_record.instance == instance then
   for _, capability in ipairs(former_record.capabilities) do
     redis.call('HDEL', KEY.offers(capability.name), former)
+    redis.call('HDEL', KEY.openings(capability.name), former)
     declare_limits(capability.name, former, '')
   end
   withdraw_kinds(former_record)

@@ -20,7 +20,7 @@ export async function setDraining(instance: CoreInstance, id: string, draining: 
   const { agents } = instance.ports;
   if (!(await agents.setDraining(id, draining))) throw AgentNotFound(id);
   const agent = await findAgent(agents, id);
-  for (const other of agent.lease_ms === undefined ? [] : await agents.all())
+  for (const other of await agents.all())
     if (isReplica(other) && isProcessOf(other, id)) await agents.setDraining(other.agent_id, draining);
   return agent;
 }

@@ -83,7 +83,7 @@ export class RedisAgentStore implements AgentStore {
   }
 
   joinIfFree(...[card, instance, leaseMs, state]: Parameters<AgentStore['joinIfFree']>) {
-    return this.#join(card, instance, 'http', leaseMs, state);
+    return this.#join(card, instance, keepsStoreConnection(instance) ? 'full' : 'http', leaseMs, state);
   }
 
   async #join(card: AgentCard, instance: string, kind: AgentRecord['kind'], leaseMs: number, ifFree: string) {

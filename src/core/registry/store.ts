@@ -54,7 +54,7 @@ export interface AgentStore {
   /** Adds or updates an agent. A newer instance of the same agent replaces the older. Its lease starts now. */
   join(card: AgentCard, instance: string, kind: AgentRecord['kind'], leaseMs: number): Promise<AgentRecord>;
   /**
-   * Like join(), for an HTTP agent. Resolves to undefined if another instance has the id and was not declared dead, or
+   * Like join(), for a replica. Resolves to undefined if another instance has the id and was not declared dead, or
    * if a 'running' instance has lost its lease. An instance that had another id moves, with its tasks and drain flag.
    */
   joinIfFree(

@@ -5,13 +5,14 @@ import type { CoreInstance } from '../instance.js';
 import type { Intake } from './intake/intake.js';
 
 export class Draining {
-  readonly #agent: string;
+  /** The id of the agent's record, which changes when a replica takes over. */
+  readonly #agent: () => string;
   readonly #deps: { readonly instance: CoreInstance; readonly intake: Intake };
   #on = false;
   /** The current state has not been stored in the registry yet. */
   #isUnstored = false;
 
-  constructor(agent: string, deps: { instance: CoreInstance; intake: Intake }) {
+  constructor(agent: () => string, deps: { instance: CoreInstance; intake: Intake }) {
     this.#agent = agent;
     this.#deps = deps;
   }
@@ -38,7 +39,7 @@ export class Draining {
     const { instance, intake } = this.#deps;
     this.#on = on;
     if (on) {
-      instance.emitter.emit('agent.draining', { agent: this.#agent });
+      instance.emitter.emit('agent.draining', { agent: this.#agent() });
       void intake.stop();
     } else intake.resume();
     return true;
@@ -59,7 +60,7 @@ export class Draining {
     const { ports, emitter } = this.#deps.instance;
     this.#isUnstored = true;
     try {
-      await ports.agents.setDraining(this.#agent, on);
+      await ports.agents.setDraining(this.#agent(), on);
       this.#isUnstored = this.#on !== on;
     } catch (error) {
       reportFailure(emitter, 'mark draining', error);

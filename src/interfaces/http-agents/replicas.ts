@@ -1,17 +1,11 @@
-// Lets several processes of an HTTP agent run under one id.
-//
-// Each process has its own record in the registry: one under the agent's id, and the others under '<id>--2' and so on.
-// A process takes the lowest number that is free, so restarts reuse records and inboxes. It takes over the agent's id as
-// soon as that is free, so whatever is addressed to the agent reaches a live process. Paths, credentials and instance
-// names always have the agent's id.
+// Lets several processes of an HTTP agent run under one id (core/registry/replicas.ts).
 
 import { agentOf } from '../../base/instances.js';
 import { storedCard } from '../../core/registry/card.js';
 import { type AgentCard, type AgentRecord, isReplica } from '../../core/registry/contract.js';
 import { AgentReplaced } from '../../core/registry/errors.js';
+import { joinAsReplica } from '../../core/registry/replicas.js';
 import type { AgentStore } from '../../core/registry/store.js';
-
-const MAX_ID_LENGTH = 63;
 
 export class Replicas {
   readonly #agents: AgentStore;
@@ -32,12 +26,7 @@ export class Replicas {
       if (isReturning && first.status !== 'offline') throw AgentReplaced(card.agent_id);
       return this.#agents.join(card, instance, 'http', this.#leaseMs);
     }
-    for (let number = 1; ; number++) {
-      const suffix = number === 1 ? '' : `--${number}`;
-      const agent_id = card.agent_id.slice(0, MAX_ID_LENGTH - suffix.length) + suffix;
-      const joined = await this.#agents.joinIfFree({ ...card, agent_id }, instance, this.#leaseMs, 'new');
-      if (joined !== undefined) return joined;
-    }
+    return joinAsReplica(this.#agents, card, instance, this.#leaseMs);
   }
 
   /** Moves a process to the agent's id if that is free, and stores its `stuck` slots. Resolves to its record. */

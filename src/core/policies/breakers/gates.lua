@@ -55,7 +55,7 @@ local function is_blocking(breaker) return closed(breaker) and now < closed(brea
 -- Whether the agent's own breaker is open. A replica shares those of its agent, unless it is on another release.
 local function blocks_agent(instance, capability)
   local name = lazy.agents.name_of(instance)
-  local owner = http_agent_of(instance) or name
+  local owner = shared_id_of(instance, name)
   if owner ~= name and has_releases() then
     local is_alike = lazy.routes.traits_of(instance).release == (lazy.routes.release_at(capability, owner) or false)
     owner = is_alike and owner or name

@@ -32,7 +32,7 @@ local function name_of(instance)
   return names[instance]
 end
 
-local function shared_name_of(instance) return http_agent_of(instance) or name_of(instance) end
+local function shared_name_of(instance) return shared_id_of(instance, name_of(instance)) end
 
 local NORMAL, conditions, has_conditions = {}, {}, nil
 local function condition_of(instance)

@@ -9,7 +9,10 @@
 -- @include opening
 
 local agent, instance = unpack(ARGV, 4, 5)
-if redis.call('HEXISTS', KEY.owners, instance) == 0 then return 0 end
+local name = redis.call('HGET', KEY.owners, instance)
+if not name then return 0 end
+-- Each replica has its own openings.
+if shared_id_of(instance, name) == agent then agent = name end
 for i = 6, #ARGV, 4 do
   local capability, slots, urgent, prefetch = unpack(ARGV, i, i + 3)
   local opening = { instance = instance, slots = slots, urgent = urgent, prefetch = prefetch }

@@ -35,7 +35,8 @@ export function joinAgentStores(
       checkLimits(card);
       // Partition 0 decides who has the id.
       const joined = await first.joinIfFree(card, instance, leaseMs, state);
-      if (joined !== undefined) await waitForAll(others.map((store) => store.join(card, instance, 'http', leaseMs)));
+      if (joined !== undefined)
+        await waitForAll(others.map((store) => store.join(card, instance, joined.kind, leaseMs)));
       return joined;
     },
     leave: (...args) => everywhere((store) => store.leave(...args)),
