@@ -13,16 +13,14 @@ local function assign_task(described, batch)
   if grant then add_assignment(described, instance, grant) end
 end
 
--- Call it when a script has made all its tasks ready. The most urgent ones get the free slots.
+-- Call it when a script has made all its tasks ready. Among several classes, the agents choose (routing/lists.lua).
 -- `ready`: results of describe(). One with the field `preferred` goes to that instance if possible.
 local function assign_all(ready)
+  if placed.is_mixed then return end
   local batch = { held = {}, not_ready = {} }
   write_after(function()
-    for class = 0, 3 do
-      for _, described in ipairs(ready) do
-        if described[3] == class then assign_task(described, batch) end
-      end
-      write_index('ZREM', batch.not_ready)
+    for _, described in ipairs(ready) do
+      assign_task(described, batch)
     end
   end, function()
     write_index('SADD', batch.held)

@@ -47,6 +47,8 @@ export class Dispatcher {
   #inFlight = 0;
   /** How many of these are being published now. */
   #active = 0;
+  /** How many calls of dispatch() have tasks that wait for more urgent ones. */
+  #postponed = 0;
   #idle: (() => void)[] = [];
   #capacityWaiters: (() => void)[] = [];
   readonly #ladder = new Memoized(() => this.#deps.bus.declare(ladderTopology(this.#deps.prefix)));
@@ -57,24 +59,37 @@ export class Dispatcher {
     this.#confirmations = new Confirmations(deps);
   }
 
-  /**
-   * Starts publishing, most urgent class first, and returns immediately. Failures are emitted as events and retried here
-   * or by a relay.
-   */
+  /** Starts publishing and returns immediately. Failures are emitted as events and retried here or by a relay. */
   dispatch(tasks: readonly Sending[], tries = 0): void {
-    for (const task of tasks.length > 1 ? tasks.toSorted((a, b) => a.priority - b.priority) : tasks) {
-      if (isAssigned(task)) {
-        this.#deps.assigned.send(task);
-        continue;
-      }
-      if (task.isListed === true) {
-        this.#deps.assigned.keep(task);
+    const messages: Sending[] = [];
+    for (const task of tasks) {
+      if (isAssigned(task)) this.#deps.assigned.send(task);
+      else if (task.isListed === true) this.#deps.assigned.keep(task);
+      else messages.push(task);
+    }
+    const mostUrgent = messages.reduce((least, { priority }) => Math.min(least, priority), 3);
+    const started: Promise<void>[] = [];
+    const later: Sending[] = [];
+    for (const task of messages) {
+      if (tries === 0 && task.priority > mostUrgent) {
+        later.push(task);
         continue;
       }
       this.#inFlight += 1;
-      if (this.#active < MAX_ACTIVE) this.#start(task, tries);
+      if (this.#active < MAX_ACTIVE) started.push(this.#start(task, tries));
       else this.#waiting.push({ task, tries });
     }
+    if (later.length > 0) void this.#dispatchAfter(started, later);
+  }
+
+  /** Queues deliver independently, so the less urgent tasks of a fan-out wait until the others are in theirs. */
+  async #dispatchAfter(urgent: readonly Promise<void>[], tasks: readonly Sending[]): Promise<void> {
+    this.#inFlight += 1;
+    this.#postponed += 1;
+    await Promise.all(urgent);
+    this.#postponed -= 1;
+    if (!this.#stopped) this.dispatch(tasks);
+    this.#leave();
   }
 
   /** Resolves once no task is waiting for a publish slot. Await it before dispatching more, to bound memory. */
@@ -89,19 +104,17 @@ export class Dispatcher {
     return this.#ladder.get();
   }
 
-  #start(task: Sending, tries: number): void {
+  /** Never rejects. */
+  #start(task: Sending, tries: number): Promise<void> {
     const published = this.#publish(task, tries);
-    if (tries < LAST_TRY) {
-      this.#track(published);
-      return;
-    }
+    if (tries < LAST_TRY) return this.#track(published);
     this.#relaying.add(task.id);
-    this.#track(published.finally(() => this.#relaying.delete(task.id)));
+    return this.#track(published.finally(() => this.#relaying.delete(task.id)));
   }
 
-  #track(published: Promise<void>): void {
+  #track(published: Promise<void>): Promise<void> {
     this.#active += 1;
-    published.then(
+    return published.then(
       () => this.#done(),
       (error) => {
         // Shutdown waits only briefly for confirms. Managers publish the remaining tasks.
@@ -114,7 +127,7 @@ export class Dispatcher {
   #done(): void {
     this.#active -= 1;
     const next = this.#waiting.shift();
-    if (next !== undefined) this.#start(next.task, next.tries);
+    if (next !== undefined) void this.#start(next.task, next.tries);
     if (this.#waiting.length === 0 && this.#capacityWaiters.length > 0)
       for (const resolve of this.#capacityWaiters.splice(0)) resolve();
     this.#leave();
@@ -202,7 +215,8 @@ export class Dispatcher {
     const deadline = clock.monotonic() + SENT_MS;
     // Assignments and socket writes are gathered until the end of the tick.
     await nextTurn();
-    while (bus.state === 'ready' && bus.hasUnwritten() && !this.#stopped && clock.monotonic() < deadline)
+    const hasUnsent = (): boolean => this.#postponed > 0 || bus.hasUnwritten!();
+    while (bus.state === 'ready' && hasUnsent() && !this.#stopped && clock.monotonic() < deadline)
       await sleep(clock, SENT_POLL_MS);
   }
 

@@ -55,9 +55,9 @@ for class = 0, 3 do
     if task.state ~= 'ready' then
       redis.call('ZREM', index, id)
     elseif not was_withheld and lacks_entry(id, task) then
-      local placed = {}
-      place_ready(id, task, placed)
-      found[#found + 1] = placed[1] and { placed[1], 1, 0, 0, 0, 0 }
+      local moved = {}
+      place_ready(id, task, moved)
+      found[#found + 1] = moved[1] and { moved[1], 1, 0, 0, 0, 0 }
     elseif task.listed_in then
       redis.call('ZADD', index, digits(now + READY_CHECK_MS + DEFERRED_MS) .. '.5', id)
       found[#found + 1] = { describe(id, task), 1, 0, 0, 0, 0 }

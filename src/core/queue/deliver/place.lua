@@ -1,8 +1,8 @@
 -- Decides where a ready task waits (docs/internals/adr/0026). Part of common.lua.
 --
 -- Invariant: a ready task has a message or an entry in a list, never both. A new task gets a message, in the queue of
--- its class or in the inbox of its agent. A task is listed instead if it has started before, if it has a route, or if
--- an agent has read its message without starting it.
+-- its class or in the inbox of its agent. A task is listed instead if it has started before, if it has a route, if
+-- an agent has read its message without starting it, or if it competes for a free slot with other classes (lists.lua).
 
 -- The policies may restrict a task to some agents.
 -- -> the route that says which | nil; and whether every agent that reads the task's queue fits it anyway
@@ -104,4 +104,6 @@ local function place_ready(id, task, ready, message)
   policies.changed(id, task)
   redis.call('ZADD', KEY.ready(task.priority), check_at or digits(now + DISPATCH_MS), id)
   ready[#ready + 1] = describe(id, task)
+  table.insert(placed.tasks, ready[#ready])
+  placed.is_mixed = placed.is_mixed or task.priority ~= placed.tasks[1].record.priority
 end

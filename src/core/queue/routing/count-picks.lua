@@ -1,7 +1,8 @@
 -- Counts the tasks in the lists of an agent (pick-lists.ts).
 --
 -- ARGV[4..]: agent, its instance | '', capabilities
--- Reply: 1 if a timer is overdue | 0, then unless the lists are empty: {started tasks by class}, {new tasks by class}
+-- Reply: 1 if a timer is overdue | 0, the number of tasks that the instance holds, then unless the lists are empty:
+--   {started tasks by class}, {new tasks by class}
 
 -- @include core/queue/task/prelude
 
@@ -23,4 +24,5 @@ for _, list in ipairs(lazy.lists.lists_of(holder, agent, capabilities)) do
     counts[position], left = counts[position] + count, left - count
   end
 end
-return is_any and { is_overdue, started, new } or { is_overdue }
+local held = redis.call('SCARD', KEY.held(holder))
+return is_any and { is_overdue, held, started, new } or { is_overdue, held }

@@ -99,8 +99,27 @@ local function offer(list, entries)
   end
 end
 
+-- Messages, assignments and notices reach an agent in any order. If a call makes several classes ready, the tasks that
+-- compete for a free slot are therefore listed, so that the agent sees all of them at once. An agent without an opening
+-- wants new tasks from queues, which is safe unless some are listed.
+local function list_competitors()
+  local has_entries = #changed > 0
+  for _, described in ipairs(placed.tasks) do
+    local id = described.id
+    local task = described[10] == '' and read_task(id)
+    local is_waiting = task and task.state == 'ready' and not is_of_managers(task)
+    local agent = is_waiting and free_agent(id, task)
+    local picks = agent and not is_bus_only(agent.instance)
+    if picks and (has_entries or redis.call('HEXISTS', KEY.openings(task.capability), agent.name) == 1) then
+      redis.call('ZADD', KEY.ready(task.priority), enter(id, task, list_of(id, task), false, true), id)
+      described[10] = 'listed'
+    end
+  end
+end
+
 -- Notifies agents of the entries that this call has added. flush_notices calls it.
 local function announce()
+  if placed.is_mixed then list_competitors() end
   for _, list in ipairs(changed) do
     if owner_of(list.name) then
       wake_owner(list.name)

@@ -35,9 +35,9 @@ export function redisRouting({ redis, execute }: TaskConnection): RoutingStore {
 
     async countPicks({ agent, holder = '', capabilities }) {
       const reply = await execute(scripts.countPicks, [agent, holder, ...capabilities]);
-      const [isOverdue, started, unstarted] = reply as [number] | [number, number[], number[]];
+      const [isOverdue, held, started, unstarted] = reply as [number, number, number[]?, number[]?];
       const counts = started === undefined ? NO_PICKS : { started, new: unstarted! };
-      return { counts, hasOverdueTimers: isOverdue === 1 };
+      return { counts, held, hasOverdueTimers: isOverdue === 1 };
     },
 
     pick: batchedOn(redis, BATCH, pickBatch),

@@ -34,6 +34,14 @@ export interface PickRequest extends PickScope {
   readonly failing?: readonly string[];
 }
 
+export interface Counted {
+  /** They may include tasks that pick() leaves to other agents, or finds unable to start. */
+  readonly counts: PickCounts;
+  /** How many tasks the store has granted or assigned to the instance. */
+  readonly held: number;
+  readonly hasOverdueTimers: boolean;
+}
+
 export interface Picked {
   /** Unset if the agent may start none. */
   readonly task: AssignedTask | undefined;
@@ -45,8 +53,7 @@ export interface Picked {
 export interface RoutingStore {
   /** Records how many directly assigned tasks an agent accepts. Returns false if the instance is no longer an agent. */
   setOpenings(openings: Openings): Promise<boolean>;
-  /** The counts may include tasks that pick() leaves to other agents, or finds unable to start. */
-  countPicks(scope: PickScope): Promise<{ readonly counts: PickCounts; readonly hasOverdueTimers: boolean }>;
+  countPicks(scope: PickScope): Promise<Counted>;
   /** Grants the listed task of a kind and class that has waited longest. */
   pick(request: PickRequest): Promise<Picked>;
 }

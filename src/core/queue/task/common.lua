@@ -107,8 +107,11 @@ local function notify(instance, json)
   list[size + 1], list[size + 2] = size == 0 and '[' or ',', json
 end
 
+-- The described tasks that this call has made ready (deliver/place.lua), and whether they have several classes.
+local placed = { tasks = {}, is_mixed = false }
+
 local function flush_notices()
-  if is_loaded('lists') then lazy.lists.announce() end
+  if placed.is_mixed or is_loaded('lists') then lazy.lists.announce() end
   for instance, list in pairs(notices) do
     -- Concatenate once, because Lua reads every byte of each string that it creates.
     list[#list + 1] = ']'

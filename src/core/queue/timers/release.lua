@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
--- Polled by managers, and called by agents that find a timer overdue. Makes due scheduled and retrying tasks ready, resumes suspended tasks, releases dependents left
--- by an earlier call, and runs the timers of the policies.
+-- Polled by managers, and called by agents that find a timer overdue. Makes due scheduled and retrying tasks ready,
+-- resumes suspended tasks, releases dependents left by an earlier call, and runs the timers of the policies.
 --
 -- ARGV[4..]: the maximum number of tasks; 1 if ready tasks may be assigned to agents with free slots | 0
 -- Reply: {tasks that are now ready}, {dependents that ended}, 1 if work remains | 0, ms until the next timer | -1
@@ -43,10 +43,17 @@ end
 
 local ready, ended = {}, {}
 local due = redis.call('ZRANGEBYSCORE', timers, '-inf', now, 'LIMIT', 0, max)
+-- The most urgent go first, since they compete for the slots of limits.
+local by_class = { {}, {}, {}, {} }
 for _, id in ipairs(due) do
-  redis.call('ZREM', timers, id)
-  local task = read_task(id)
-  if task.state == 'scheduled' or task.state == 'retrying' then make_ready(id, ready, task) end
+  table.insert(by_class[(redis.call('HGET', KEY.task(id), TASK.priority) or 0) + 1], id)
+end
+for _, ids in ipairs(by_class) do
+  for _, id in ipairs(ids) do
+    redis.call('ZREM', timers, id)
+    local task = read_task(id)
+    if task.state == 'scheduled' or task.state == 'retrying' then make_ready(id, ready, task) end
+  end
 end
 local parents = redis.call('ZRANGEBYSCORE', releasing, '-inf', now, 'LIMIT', 0, 50)
 local budget = max - #due

@@ -21,6 +21,8 @@ import type { Scheduler } from './scheduler.js';
 const LENT_DELAY_MS = 1000;
 /** The openings are rewritten at this interval, because Redis may lose its latest changes. */
 const REWRITE_MS = 30_000;
+/** The message with an assigned task may be lost, so nothing waits longer for it. */
+const ARRIVAL_MS = 250;
 
 export interface AssignedSourceDeps {
   readonly instance: CoreInstance;
@@ -41,6 +43,7 @@ export class AssignedSource {
   #cancelLent: Cancel | undefined;
   #written = '';
   #writing: Promise<void> | undefined;
+  #onArrival: (() => void) | undefined;
 
   constructor(deps: AssignedSourceDeps) {
     this.#deps = deps;
@@ -55,7 +58,7 @@ export class AssignedSource {
     if (config.MUSTER_ASSIGN === 'off') return;
     mailbox.add({ onAssigned: (message) => this.#receive(decodeTasks(message)) });
     this.#subscriptions = [
-      assigned.useAgent((tasks) => this.#receive(tasks.map(assignedTask))),
+      assigned.useAgent((task) => this.#receive([assignedTask(task)])),
       ports.bus.onState(() => this.updateOpenings()),
     ];
     void this.#open();
@@ -86,6 +89,15 @@ export class AssignedSource {
       const priority = toClass(task.message.priority);
       this.#deps.onWork(LocalWork.ofTask(task, priority));
     }
+    this.#onArrival?.();
+  }
+
+  /** Resolves once the next assigned tasks have reached the scheduler, or should have. Await it before the next call. */
+  async arrival(): Promise<void> {
+    if (this.#state !== 'open') return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#onArrival = resolve;
+    await promise.finally(this.#deps.instance.ports.clock.after(ARRIVAL_MS, resolve));
   }
 
   /** Call it whenever handlers lend or reclaim slots. */

@@ -146,7 +146,7 @@ export class Intake {
       scheduler,
       onWork,
     });
-    this.#picks = new PickSource(instance, agentId, scheduler);
+    this.#picks = new PickSource(instance, agentId, scheduler, this.#assigned);
     this.#lent = new LentSlots({
       agents: ports.agents,
       clock,

@@ -5,7 +5,8 @@ import { repeat, reportFailure, type Service } from '../../../base/async/service
 import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
 import { countPicks } from '../../queue/routing/pick.js';
-import { OVERDUE_MS, RECOUNT_MS } from '../../queue/routing/pick-lists.js';
+import { NO_PICKS, OVERDUE_MS, RECOUNT_MS } from '../../queue/routing/pick-lists.js';
+import type { AssignedSource } from './assigned-source.js';
 import type { Scheduler } from './scheduler.js';
 
 /** Retries that are due within this time of each other share a count. */
@@ -17,6 +18,7 @@ export class PickSource {
   readonly #instance: CoreInstance;
   readonly #agent: string;
   readonly #scheduler: Scheduler;
+  readonly #assigned: AssignedSource;
   readonly #poll: Service;
   /** By time on the monotonic clock: the counts that follow retries of this agent. */
   readonly #afterRetries = new Map<number, Cancel>();
@@ -25,7 +27,8 @@ export class PickSource {
   #current: Promise<void> | undefined;
   #next: Promise<void> | undefined;
 
-  constructor(instance: CoreInstance, agent: string, scheduler: Scheduler) {
+  constructor(instance: CoreInstance, agent: string, scheduler: Scheduler, assigned: AssignedSource) {
+    this.#assigned = assigned;
     this.#instance = instance;
     this.#agent = agent;
     this.#scheduler = scheduler;
@@ -74,7 +77,11 @@ export class PickSource {
     if (this.#scheduler.isStopped) return;
     try {
       const scope = { agent: this.#agent, holder: this.#instance.id, capabilities: this.#scheduler.open };
-      this.#scheduler.setPicks(await countPicks(this.#instance, scope));
+      const known = this.#scheduler.held;
+      const { counts, held } = await countPicks(this.#instance, scope);
+      // A notice is faster than an assignment. A pick would take the slot of a task that is on its way, and more urgent.
+      if (counts !== NO_PICKS && held > Math.max(known, this.#scheduler.held)) await this.#assigned.arrival();
+      this.#scheduler.setPicks(counts);
     } catch (error) {
       if (!this.#scheduler.isStopped) reportFailure(this.#instance.emitter, 'intake', error);
     }

@@ -1,6 +1,6 @@
 // An agent often has more work within reach than free slots. The scheduler keeps that work, and applies the rule of
-// lookahead.ts to decide which gets the next slot, how much to fetch, and what to give back. It performs no I/O and calls neither the sources nor the runner: they read its
-// decisions, and its events tell them when to read again.
+// lookahead.ts to decide which gets the next slot, how much to fetch, and what to give back. It performs no I/O and calls
+// neither the sources nor the runner: they read its decisions, and its events tell them when to read again.
 
 import { EventEmitter } from 'node:events';
 import { COPY_HEADER } from '../../../base/bus/names.js';
@@ -298,6 +298,12 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     return queued > 0 && !precedes(buffer[0]!, buffer[queued]!) ? buffer.splice(queued, 1)[0] : buffer.shift();
   }
 
+  /** How many tasks the agent has, or has asked the store for. */
+  get held(): number {
+    const { tasks } = this.#deps;
+    return this.slots.busy + this.slots.lent + tasks.count('prefetching') + tasks.count('prefetched');
+  }
+
   /** By class: whether a slot is free for it. */
   get openClasses(): readonly boolean[] {
     return this.slots.open(ALL_CLASSES);
@@ -329,7 +335,9 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     if (this.mode === 'pull' && this.#buffered > 0) {
       const { openClasses } = this;
       const isTurningOver = this.#isTurningOver;
-      const mayWait = (work: LocalWork): boolean => work.task === undefined && (isTurningOver || !isReturnable(work));
+      // A settlement may assign a task to the slot that it is about to free.
+      const mayWait = (work: LocalWork): boolean =>
+        isClaimed(work) ? this.#settling > 0 : isTurningOver || !isReturnable(work);
       this.#evict((work) => !openClasses[work.priority] && !mayWait(work));
     }
     // The store can assign a task to a slot that a claim has just taken. Its limits count it as started.

@@ -120,7 +120,8 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
       const total = (kind: PickKind) =>
         CLASSES.map((priority) => sum(all.map(({ counts }) => counts[kind][priority]!)));
       const hasOverdueTimers = all.some((answer) => answer.hasOverdueTimers);
-      return { counts: { started: total('started'), new: total('new') }, hasOverdueTimers };
+      const held = sum(all.map((answer) => answer.held));
+      return { counts: { started: total('started'), new: total('new') }, held, hasOverdueTimers };
     },
     async pick(request) {
       const ready: ReadyTask[] = [];

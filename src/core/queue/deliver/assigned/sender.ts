@@ -1,7 +1,7 @@
 // Sends tasks to the agents that the store assigned them to. For speed, the message is transient and unconfirmed.
 // Failure modes:
-// - The agent is gone, or the broker refuses the message. The task is declined: it becomes ready again and goes through
-//   its queue.
+// - The agent is gone, or the broker refuses the message. The task is declined: it becomes ready again, and is
+//   listed.
 // - The message is lost in transit. The agent finds that it holds an unknown task and hands it back
 //   (intake/lost-claims.ts). If the agent is gone, a manager does so.
 // - Redis loses its latest writes, including the task. No queued message exists to restore it from, so this process
@@ -46,7 +46,7 @@ export interface SenderDeps {
 
 export const isAssigned = (task: ReadyTask): task is AssignedTask => task.assigned !== undefined;
 
-type Take = (tasks: readonly AssignedTask[]) => void;
+type Take = (task: AssignedTask) => void;
 
 interface Kept {
   readonly task: ReadyTask;
@@ -93,11 +93,17 @@ export class AssignedSender {
     };
   }
 
+  /** The agent in this process gets its task immediately, before the slot that it was meant for becomes free. */
   send(task: AssignedTask): void {
     const { holder } = task.assigned;
-    if (this.#gathered.size === 0) nextTick(() => this.flush());
-    this.#gathered.getOrInsert(holder, []).push(task);
     this.keep(task);
+    if (holder === this.#deps.instance && this.#take !== undefined) {
+      this.#announce(task);
+      this.#inOwnContext(this.#take, task);
+    } else {
+      if (this.#gathered.size === 0) nextTick(() => this.flush());
+      this.#gathered.getOrInsert(holder, []).push(task);
+    }
   }
 
   /** Keeps a task that has no message until it is durable, if this process has its body. */
@@ -110,12 +116,7 @@ export class AssignedSender {
     // Avoid clear(): a Map's old table retains its entries and the next table (base/async/in-flight-map.ts).
     const all = this.#gathered;
     this.#gathered = new Map();
-    for (const [holder, tasks] of all) {
-      if (holder === this.#deps.instance && this.#take !== undefined) {
-        for (const task of tasks) this.#announce(task);
-        this.#inOwnContext(this.#take, tasks);
-      } else this.#sendAll(holder, tasks);
-    }
+    for (const [holder, tasks] of all) this.#sendAll(holder, tasks);
   }
 
   #sendAll(holder: string, tasks: readonly AssignedTask[]): void {
