@@ -6,7 +6,7 @@ import { inBackground, reportFailure } from '../base/async/service.js';
 import { waitForAll } from '../base/async/wait-for-all.js';
 import { within } from '../base/async/within.js';
 import type { Bus, OutgoingMessage } from '../base/bus/port.js';
-import { Closed } from '../base/errors/errors.js';
+import { Closed, EarlierVersion } from '../base/errors/errors.js';
 import type { Middleware } from '../base/middleware.js';
 import { readCapabilities } from '../base/names.js';
 import type { ClientTls } from '../base/net/tls.js';
@@ -14,12 +14,13 @@ import type { Postgres } from '../base/postgres/client.js';
 import { breakerRules, type Config } from '../base/process/config.js';
 import type { LogSink } from '../base/telemetry/log-sink.js';
 import type { Cancel, Clock, Names, Random } from '../base/time/clock.js';
+import { list } from '../base/wording.js';
 import type { Blobs } from './data/blobs/blobs.js';
 import type { Wakeups } from './data/output/wakeups.js';
 import type { OutputWriter } from './data/output/writer.js';
 import { Values } from './data/values/values.js';
 import { createEmitter, type Emitter } from './emitter.js';
-import { newestFormat } from './formats/store.js';
+import { formatsRead } from './formats/store.js';
 import { currentActor } from './journal/actor.js';
 import { Listeners } from './messaging/events/listeners.js';
 import { Losses } from './messaging/events/losses.js';
@@ -151,7 +152,7 @@ export abstract class CoreInstance {
   #outputWakeups: Wakeups | undefined;
   #offRegistry: Cancel | undefined;
   #stopAlarms: Cancel | undefined;
-  #unregisterFormat: Cancel | undefined;
+  readonly #unregisterFormats: Cancel[] = [];
   #closing: Promise<void> | undefined;
   readonly #end = new AbortController();
 
@@ -317,8 +318,7 @@ export abstract class CoreInstance {
   protected async start(): Promise<void> {
     this.#stopAlarms = recordAlarms(this.ports, this.emitter, this.id);
     try {
-      // The format first: a manager of 0.7.0 pauses the archive for an instance that listens for outcomes without one.
-      await waitForAll([this.#registerFormat(), this.mailbox.open(), this.outcomes.start()]);
+      await waitForAll([this.#registerFormats(), this.#requireCurrentFleet(), this.mailbox.open(), this.outcomes.start()]);
     } catch (error) {
       // Other instances may share the ports, so remove everything that this one registered.
       await this.close();
@@ -326,9 +326,15 @@ export abstract class CoreInstance {
     }
   }
 
-  async #registerFormat(): Promise<void> {
+  async #registerFormats(): Promise<void> {
     const { formats, postgres } = this.ports;
-    this.#unregisterFormat = await formats.register(this.id, newestFormat(postgres !== undefined));
+    const register = async (format: number) => this.#unregisterFormats.push(await formats.register(this.id, format));
+    await waitForAll(formatsRead(postgres !== undefined).map(register));
+  }
+
+  async #requireCurrentFleet(): Promise<void> {
+    const outdated = await this.ports.formats.outdated();
+    if (outdated.length > 0) throw EarlierVersion(list(outdated));
   }
 
   /** The locks of this process. Loaded lazily, because most processes have none. */
@@ -419,7 +425,7 @@ export abstract class CoreInstance {
     this.#end.abort(error);
     this.dispatcher.stop();
     this.outcomes.stop(error);
-    this.#unregisterFormat?.();
+    for (const unregister of this.#unregisterFormats) unregister();
     this.#stopAlarms?.();
     this.requests.stop(error);
     await this.#locks?.stop(error);

@@ -215,7 +215,8 @@ class Overtaking {
     this.#noticeMs = noticeMs;
   }
 
-  violationsIn(entries: readonly Entry[]): Violation[] {
+  violationsIn(history: readonly Entry[]): Violation[] {
+    const entries = withoutDeclined(history);
     const waits = waitsIn(entries);
     /** By agent: the classes that it has started. */
     const started = new Map<string, number[]>();
@@ -246,6 +247,17 @@ class Overtaking {
 }
 
 const agentOf = ({ holder }: EntryOf<'moved'>): string => holder.split('-')[0]!;
+
+/** A task that an agent is granted and gives back has not started, and has not ceased to wait. */
+function withoutDeclined(entries: readonly Entry[]): Entry[] {
+  const grantOf = ({ task, token }: { task: string; token: number }): string => `${task} ${token}`;
+  const handled = new Set(entries.flatMap((entry) => (entry.what === 'handled' ? grantOf(entry) : [])));
+  return entries.flatMap((entry) => {
+    if (entry.what !== 'moved' || handled.has(grantOf(entry))) return entry;
+    if (entry.to === 'running') return entry.from === 'ready' ? [] : { ...entry, to: 'ready' };
+    return entry.from === 'running' && entry.to === 'ready' ? [] : entry;
+  });
+}
 
 /** Each period in which a task was ready. */
 function waitsIn(entries: readonly Entry[]): Wait[] {

@@ -78,6 +78,12 @@ export const TopologyMissing = defineError(
   (what: string) =>
     `The broker is missing ${what}, and MUSTER_TOPOLOGY prevents this process from declaring it. Start a manager, or run 'muster topology apply'.`,
 );
+export const EarlierVersion = defineError(
+  'EARLIER_VERSION',
+  { status: 503, retryable: true },
+  (processes: string) =>
+    `Agents or managers of an earlier version of Muster are running: ${processes}. They would leave tasks of this version waiting, so nothing was started. Stop all of them, and then start this version; publishers can continue meanwhile.`,
+);
 export const StoreUnavailable = defineError(
   'STORE_UNAVAILABLE',
   { status: 503, retryable: true },

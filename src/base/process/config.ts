@@ -285,7 +285,7 @@ export const settings = z.object({
   }),
   MUSTER_ASSIGN: z.enum(['on', 'off']).default('on').meta({
     description:
-      'on: a new task, or the successor of a finished one, may go directly to an agent with a free slot. off: this agent takes every ordinary task from its priority queue, and its peers are assigned no tasks of its capabilities. Set it on all agents.',
+      'on: a task may go directly to an agent with a free slot. off: this agent takes every ordinary task from its priority queue, and its peers are assigned no tasks of its capabilities. Set it on all agents.',
   }),
   MUSTER_CLOUDEVENTS: z
     .enum(['off', 'binary'])

@@ -5,6 +5,6 @@ export const formatKeys = {
   // Named like `instance`, so that existing Redis users may subscribe to it.
   formatChannel: key(
     (format: number, instance: string) => `instance:#format:${format}:${instance}`,
-    'channel per instance; no messages. The subscription registers the newest stored format that the process reads',
+    'channel per instance and format; no messages. The subscription registers a stored format that the process reads',
   ),
 };

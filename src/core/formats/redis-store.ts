@@ -1,12 +1,12 @@
-// The store of formats. Each process subscribes to a channel that names its format. Subscriptions end with their
-// process, and outlive a loss of data. While a full Redis refuses them, a process without a lease is not listed.
+// The store of formats. Each process subscribes to a channel for each of its formats. Subscriptions end with
+// their process, and outlive a loss of data. While a full Redis refuses them, a process without a lease is not listed.
 import type { Redis } from 'ioredis';
 import { keepsStoreConnection } from '../../base/instances.js';
 import { Channels } from '../../base/redis/channels.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { type Cancel, type Clock, systemClock } from '../../base/time/clock.js';
 import type { CoreKeys } from '../catalog.js';
-import type { Reader } from './store.js';
+import { DELIVERY_FORMAT, type Reader } from './store.js';
 
 /** A process that disappeared counts for this long, in ms. Longer than the 2 s between two attempts to reconnect. */
 export const RECONNECT_MS = 5000;
@@ -30,7 +30,7 @@ export class FormatStore {
     this.#channels = new Channels(subscriber, () => []);
   }
 
-  /** Registers the newest format that an instance reads, until it cancels or disconnects. */
+  /** Registers a format that an instance reads, until it cancels or disconnects. */
   register(instance: string, format: number): Promise<Cancel> {
     const onReconnect = (): void => {
       this.#reconnectedAt = this.#clock.monotonic();
@@ -53,12 +53,12 @@ export class FormatStore {
   async readers(): Promise<readonly Reader[] | undefined> {
     const names = await this.#channelNames();
     if (names === undefined) return undefined;
-    const formats = new Map<string, number>();
+    const formats = new Map<string, number[]>();
     for (const name of names) {
       const [, format, registered] = /^#format:(\d+):(.+)$/.exec(name) ?? [];
-      if (registered !== undefined) formats.set(registered, Number(format));
+      if (registered !== undefined) formats.getOrInsert(registered, []).push(Number(format));
     }
-    return [...formats.keys()].sort().map((name) => ({ name, format: formats.get(name)! }));
+    return [...formats.keys()].sort().map((name) => ({ name, formats: formats.get(name)! }));
   }
 
   /**
@@ -74,7 +74,15 @@ export class FormatStore {
     for (const reader of readers) this.#seen.set(reader.name, { ...reader, at });
     for (const [name, seen] of this.#seen) if (seen.at <= since && !leased.has(name)) this.#seen.delete(name);
     const names = new Set([...this.#seen.keys(), ...leased]);
-    return [...names].filter((name) => (this.#seen.get(name)?.format ?? 0) < format).sort();
+    return [...names].filter((name) => !this.#seen.get(name)?.formats.includes(format)).sort();
+  }
+
+  /** The connected agents and managers of a version that would leave listed tasks waiting. */
+  async outdated(): Promise<string[]> {
+    const earlier = ((await this.readers()) ?? []).filter(({ formats }) => !formats.includes(DELIVERY_FORMAT));
+    if (earlier.length === 0) return [];
+    const leased = await this.#leased();
+    return earlier.map(({ name }) => name).filter((name) => leased.has(name));
   }
 
   /** The agents and managers with a lease, whether or not they are connected. HTTP and bus-only agents read nothing. */

@@ -11,7 +11,7 @@ export interface FormatProblem {
 
 /** `hasPostgres`: whether the caller has MUSTER_POSTGRES_URL. An installation without it has no archive to delay. */
 export function formatProblems(readers: readonly Reader[] | undefined, hasPostgres: boolean): FormatProblem[] {
-  const isArchiving = hasPostgres || readers?.some(({ format }) => format >= ARCHIVE_FORMAT) === true;
+  const isArchiving = hasPostgres || readers?.some(({ formats }) => formats.includes(ARCHIVE_FORMAT)) === true;
   if (!isArchiving) return [];
   const problem = (cause: string, next: string): FormatProblem => ({
     check: 'stored format',
@@ -21,7 +21,7 @@ export function formatProblems(readers: readonly Reader[] | undefined, hasPostgr
   });
   if (readers === undefined)
     return [problem('This Redis user may not list the connected processes (PUBSUB CHANNELS)', 'muster access apply')];
-  const unaware = readers.filter(({ format }) => format < ARCHIVE_FORMAT).map(({ name }) => name);
+  const unaware = readers.filter(({ formats }) => !formats.includes(ARCHIVE_FORMAT)).map(({ name }) => name);
   if (unaware.length === 0) return [];
   return [
     problem(

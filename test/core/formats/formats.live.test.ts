@@ -37,7 +37,7 @@ it('names the processes without PostgreSQL', async () => {
   await w.connect('shop', { MUSTER_POSTGRES_URL: 'postgres://muster@127.0.0.1:1/muster' });
   const { id } = w.client.instance;
   expect(await formats.behind(3)).toEqual([id]);
-  expect(await formats.behind(2)).toEqual([]);
+  expect(await formats.behind(4)).toEqual([]);
   expect(formatProblems(await formats.readers(), false).map(({ cause }) => cause)).toEqual([
     `${id} started without MUSTER_POSTGRES_URL`,
   ]);
@@ -46,7 +46,7 @@ it('names the processes without PostgreSQL', async () => {
 it('does not count an HTTP agent, which has a lease but reads nothing', async () => {
   const { agents, formats } = w.client.instance.ports;
   await agents.beat('http:pager-abc123', 60_000);
-  expect(await formats.behind(2)).toEqual([]);
+  expect(await formats.behind(4)).toEqual([]);
 });
 
 it('reports no problem in an installation without PostgreSQL', async () => {

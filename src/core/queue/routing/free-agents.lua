@@ -21,7 +21,7 @@ local CROWDED_MS = 100
 local KEPT_MS = 60000
 
 -- The time until which a capability's tasks go through queues. claim.lua also sets it, for bus-only agents, which
--- consume only queues and need not be registered.
+-- consume only queues.
 local function read_queued_until(capability)
   if not queued_until[capability] then
     local noted = redis.call('GET', KEY.queued(capability))

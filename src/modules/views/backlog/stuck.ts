@@ -189,7 +189,7 @@ function stalled(waits: Waits, online: readonly AgentRecord[], work: Work): Need
   if (idle === undefined || work.broker !== 'ready' || work.hasFailedPublish) return undefined;
   const { capability, cause, release, version } = idle;
   const isFree = ({ agent_id, instance, in_flight, stuck_slots = 0, capacity, reserve_p0 }: AgentRecord): boolean => {
-    // A frozen agent may have a reservation for each slot.
+    // The load that a frozen agent has last reported may be outdated.
     const occupied = Math.min(in_flight, (work.running.held.get(instance) ?? in_flight) + stuck_slots);
     return occupied < capacity - (work.reserved.get(agent_id) ?? reserve_p0 ?? 0);
   };
