@@ -13,6 +13,8 @@ export interface CallSpec {
   readonly mayVary?: boolean;
   /** The result names tasks that the call has submitted. */
   readonly startsWork?: boolean;
+  /** The result is a reply, which a plain handler asks for again after a failed attempt. */
+  readonly isRequest?: boolean | undefined;
   /** The call only waits, so the task may be suspended meanwhile. */
   readonly isWait?: boolean;
 }

@@ -36,12 +36,12 @@ import { NOT_RENEWED } from '../../core/worker/lease/renewal.js';
 import type { Responder } from '../../core/worker/responder.js';
 import { Client } from '../client/client.js';
 import { openInstance } from '../client/connect.js';
+import { MAX_WAITING } from '../../core/worker/attempt/slot-lender.js';
 import { clientOfHandler } from '../client/of-handler.js';
 import { endOnSignal } from '../client/signals.js';
 import type { Instance } from '../instance.js';
 import { checkOffer } from './check-offer.js';
 
-const MAX_WAITING = 10_000;
 /** Two reaper rounds, after which the reaper has rescued the tasks of this instance and removed it. */
 const REAPED_MS = 2500;
 /** How long a stop waits for the broker to delete a queue that also expires. */
@@ -202,7 +202,7 @@ export class RunningAgent {
     await whileJoining(ports, this.id, names, async () => {
       await declareAgentQueues(this.#instance, this.id, names);
       this.#offs.push(outcomes.onCancel((id, reason) => this.#intake.runner.abandon(id, TaskCancelled(id, reason))));
-      this.#offs.push(outcomes.onRecall((id) => this.#intake.cache.recall(id)));
+      this.#offs.push(outcomes.onRecall((id) => this.#intake.recall(id)));
       mailbox.add({ onRequest: (event, message) => this.#responder.answer(event, message) });
       await waitForAll([this.#intake.openCapabilities.start(), this.#join(), this.#broadcasts.start(this.id)]);
     });

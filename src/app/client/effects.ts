@@ -13,6 +13,8 @@ export interface Write {
   readonly key?: 'idempotencyKey' | 'idempotency_key';
   /** The first argument is a capability, topic or agent. Calls for different ones are never mistaken for each other. */
   readonly isAddressed?: true;
+  /** See CallSpec. */
+  readonly isRequest?: true;
   /** What identifies the first argument. Default: its name if it is an address, and otherwise its id or its JSON. */
   readonly subject?: (argument: unknown) => unknown;
   /** 'task' and 'run': the handle of new work. 'secret': an object whose `key` must not be stored. */
@@ -40,7 +42,7 @@ export const nameOf = (named: unknown): unknown => propertyOf(named, 'name') ?? 
 const conversationOf = (given: unknown) => ({ ...Object(given), workflow: nameOf(propertyOf(given, 'workflow')) });
 
 const WRITE: Write = {};
-const REQUEST: Write = { options: 3, isAddressed: true };
+const REQUEST: Write = { options: 3, isAddressed: true, isRequest: true };
 
 export const CLIENT_EFFECTS: Effects<typeof ARITIES.client> = {
   onBehalfOf: 'local',

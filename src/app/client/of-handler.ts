@@ -90,6 +90,7 @@ async function record(caller: Caller, write: Write, method: Method, given: unkno
     by: client.identity,
     target: write.isAddressed && content[0],
     mayVary: hasOwnKey,
+    isRequest: write.isRequest,
     startsWork: write.returns === 'task' || write.returns === 'run',
   };
   let original: { readonly value: unknown } | undefined;

@@ -1,10 +1,11 @@
 // Resumes and drops the tasks whose code an agent has kept in memory through a suspension. Used for SDK and HTTP agents.
 
+import type { CoreInstance } from '../instance.js';
 import { handBack } from '../queue/attempt/settle.js';
 import type { AttemptStore, CachedTask } from '../queue/attempt/store.js';
 import type { TaskLookup } from '../queue/task/lookup.js';
 import type { Grant } from '../queue/task/store-types.js';
-import type { EffectStore } from './effects/store.js';
+import type { EffectStore, ResidentAnswer, ResidentTask } from './effects/store.js';
 
 /** The smallest history that is worth caching. Replaying a shorter one costs about as much as resuming it. */
 export const MIN_CACHED_ENTRIES = 64;
@@ -19,7 +20,16 @@ export async function resumeCached(deps: Parameters<typeof handBack>[0], task: C
   return answer.outcome === 'granted' ? answer.grant : undefined;
 }
 
-/** The instance that has cached a task which cannot resume yet. */
+export async function resumeResident(
+  { ports, taskCommands }: Pick<CoreInstance, 'ports' | 'taskCommands'>,
+  task: ResidentTask,
+): Promise<ResidentAnswer> {
+  const answer = await ports.tasks.resumeResident(task);
+  taskCommands.release(answer.ready);
+  return answer;
+}
+
+/** The instance that has the code of a suspended task in memory, if that task cannot resume yet. */
 export async function cachedBy(
   tasks: AttemptStore & EffectStore & TaskLookup,
   id: string,

@@ -25,8 +25,9 @@ export interface AgentOptions {
   /** How many tasks run concurrently. Default: the setting WORKER_CONCURRENCY. */
   readonly concurrency?: number;
   /**
-   * How many handlers may wait concurrently for other tasks through `context.client`. A waiting handler lends its slot
-   * to other tasks. A wait above the limit fails with TOO_MANY_WAITING. With 0, waiting handlers keep their slots.
+   * How many plain handlers may wait in memory. With this many suspended, the agent takes no further tasks of their
+   * capabilities, except those that they need. As many may wait through `context.client`, lending their slots; a further
+   * such wait fails with TOO_MANY_WAITING. With 0, those keep their slots.
    * Default: 10,000.
    */
   readonly waiting?: number;

@@ -7,12 +7,14 @@ import { z } from 'zod';
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { digestOf } from '../../base/json/digest.js';
+import { agentOf } from '../../base/instances.js';
 import { taskId } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
 import { CallNotRepeatable, LeaseLost, Suspended } from '../../core/queue/task/errors.js';
-import { undoneBy } from '../../core/queue/task/rules/of-workflow.js';
+import { undoneBy, WORKFLOW_TAG } from '../../core/queue/task/rules/of-workflow.js';
 import { CALL, MAX_CALL_RECORDS } from '../../core/queue/task/rules/reserved-keys.js';
-import { isFinal, type Task } from '../../core/tasks/contract.js';
+import { isFinal } from '../../core/tasks/contract.js';
+import { retryOf } from '../../core/worker/attempt/failure-records.js';
 import { isOutage } from '../../core/workflows/engine/outage.js';
 import { httpAgentsOf } from '../http-agents/agents.js';
 import type { HttpAttempt } from '../http-agents/budget.js';
@@ -28,7 +30,7 @@ const callHeader = z.strictObject({
   name: z.string().min(1).max(256),
   /** Counts the tries of a call that has failed. */
   try: z.coerce.number().int().min(1).default(1),
-  /** For a name that derives from the arguments: what the call shares with one whose arguments have changed. */
+  /** For a workflow's name that derives from the arguments: what the call shares with one whose arguments have changed. */
   place: z.string().min(1).max(256).optional(),
 });
 type CallHeader = z.output<typeof callHeader>;
@@ -64,15 +66,12 @@ async function runningAttempt(call: AnyCall, { task: id, token }: CallHeader): P
   }
 }
 
-/** Changes when the task is retried or replayed, but not when it resumes. */
-const retryOf = ({ failed_attempts: failed, deaths = 0 }: Task): string => `${deaths}.${failed}`;
-
 class RecordedCall {
   readonly #route: Route;
   readonly #call: AnyCall;
   readonly #header: CallHeader;
   readonly #attempt: HttpAttempt;
-  readonly #record: string;
+  #record: string;
 
   constructor(route: Route, call: AnyCall, header: CallHeader, attempt: HttpAttempt) {
     this.#route = route;
@@ -84,6 +83,7 @@ class RecordedCall {
 
   async perform(handle: Handle): Promise<RouteResponse> {
     const { task, token, place } = this.#header;
+    if (await this.#repliesToEarlierRetry()) this.#record += `:${retryOf(this.#attempt.task)}`;
     const resultKey = `${this.#record}:result`;
     const failureKey = `${this.#record}:failure:${retryOf(this.#attempt.task)}:${this.#header.try}`;
     const placeKey = place && CALL + digestOf(['http place', place]);
@@ -108,11 +108,21 @@ class RecordedCall {
     return response;
   }
 
+  /** A reply may be the reason why an attempt has failed, so a plain handler sends its request again in each retry. */
+  async #repliesToEarlierRetry(): Promise<boolean> {
+    const { task, holder } = this.#attempt;
+    if (!this.#route.path.startsWith('/api/v1/requests')) return false;
+    const sentIn = (await this.#read<{ retry?: string }>(this.#record))?.retry;
+    if (sentIn === undefined || sentIn === retryOf(task)) return false;
+    const agent = await this.#call.client.instance.ports.agents.find(agentOf(holder), holder);
+    return agent?.capabilities.find(({ name }) => name === task.capability)?.tags.includes(WORKFLOW_TAG) === false;
+  }
+
   /** That of the first try. The token distinguishes a generated key from those of an expired task that had the same id. */
   async #idempotencyKey(): Promise<string | string[]> {
     const { task, token } = this.#header;
     const key = this.#call.headers['idempotency-key'] ?? digestOf([task, this.#record, token]);
-    const stored = await this.#write(this.#record, { key });
+    const stored = await this.#write(this.#record, { key, retry: retryOf(this.#attempt.task) });
     if (stored.outcome === 'stale') throw LeaseLost(task);
     if (stored.outcome === 'full')
       throw NotSupported(

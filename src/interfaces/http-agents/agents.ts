@@ -421,7 +421,7 @@ export class HttpAgents {
       await this.#endGrace(attempt);
       throw LeaseLost(held.id);
     }
-    this.#freeLocks(held.holder, held.id);
+    if (!(end.kind === 'suspended' && end.resident)) this.#freeLocks(held.holder, held.id);
   }
 
   /** The handler of an attempt that was ended without it has returned, so others may have what it kept. */

@@ -21,6 +21,7 @@ import { restoreAgentQueues } from '../../core/worker/intake/agent-queues.js';
 import { RoundRobin, sourcesOf } from '../../core/worker/intake/round-robin.js';
 import { HttpPoll, type HttpPollDeps, type PollOutcome } from './poll.js';
 import { sharesInbox } from './replicas.js';
+import { neededCapabilities } from '../../core/policies/locks/lock-needs.js';
 import { SharedConsumers } from './shared-consumers.js';
 
 export interface ClaimRequest {
@@ -31,6 +32,8 @@ export interface ClaimRequest {
    * always included.
    */
   readonly capabilities?: readonly string[] | undefined;
+  /** Suspended tasks of the agent. The capabilities that they need are claimed too, besides `capabilities`. */
+  readonly neededBy?: readonly string[] | undefined;
   /** The capabilities that the caller's credentials allow. Default: all. */
   readonly bound?: readonly string[] | undefined;
   /** 0: claims nothing, and releases the tasks that the agent holds but does not list in `holding`. */
@@ -91,8 +94,11 @@ export class HttpClaims {
     const why = forbiddenCapability(request.bound, request.capabilities ?? offered);
     if (why !== undefined)
       throw Forbidden('The claim', `${why}; list only allowed capabilities in 'capabilities', or register only those`);
-    const excluded =
-      request.capabilities === undefined ? [] : offered.filter((name) => !request.capabilities!.includes(name));
+    const needed = await neededCapabilities(this.#instance.ports, request.neededBy ?? []);
+    const isWanted = (name: string): boolean =>
+      request.capabilities?.includes(name) !== false ||
+      (needed.has(name) && forbiddenCapability(request.bound, [name]) === undefined);
+    const excluded = offered.filter((name) => !isWanted(name));
     const prefix = this.#instance.config.MUSTER_PREFIX;
     const replaced = new AbortController();
     const leave = await this.#enter(agentId, () => replaced.abort());

@@ -32,7 +32,10 @@ export async function taskNews(
 ): Promise<TaskNews> {
   const notHeld = async (ids: readonly string[]): Promise<string[]> => {
     const held = new Set(ids.length === 0 ? [] : await tasks.held(holder));
-    return ids.filter((id) => !held.has(id));
+    const others = ids.filter((id) => !held.has(id));
+    // A handler that has just begun to wait in memory keeps its token.
+    const tokens = await Promise.all(others.map((id) => tasks.token(id, holder)));
+    return others.filter((_, i) => tokens[i] === undefined);
   };
   const read = async (): Promise<TaskNews> => {
     const [lost, holders] = await Promise.all([notHeld(holding), Promise.all(cached.map((id) => cachedBy(tasks, id)))]);

@@ -10,6 +10,7 @@ import {
   onceFields,
   onceResponse,
   outlineResponse,
+  resident,
   resumeFields,
   resumeResponse,
   turnFields,
@@ -69,12 +70,12 @@ const resumeWorkflow = operation({
   ...ofAttempt,
   id: 'resumeCachedWorkflow',
   path: 'POST /agents/{agent_id}/tasks/{task_id}/resume',
-  summary: 'Resume or drop a suspended workflow whose code the agent has kept',
+  summary: 'Resume or drop a suspended task whose code the agent has kept',
   description: 'Call it when a heartbeat lists the task in `recalled`.',
   input: takes('CachedResumption', fence.extend(resumeFields)),
   output: gives('CachedResumptionResult', resumeResponse),
   answer: 'Whether the code continues.',
-  run: (caller, given) => cached().resume(requestOf(caller, given), given.drop),
+  run: (caller, given) => cached().resume(requestOf(caller, given), given),
 });
 
 const continueUndo = operation({
@@ -129,15 +130,16 @@ const handOffAttempt = operation({
         .positive()
         .max(366 * 86_400)
         .default(300),
+      resident,
       call: z.int().min(1).default(1).meta({ description: "Counts the attempt's handoffs to this receiver." }),
     }),
   ),
   output: gives('DurableHandoffResult', handOffResponse),
   answer: 'The attempt has ended, or the handoff was declined.',
   run(caller, given) {
-    const { capability, agent, reason, context, ask, expires_seconds, call } = given;
+    const { capability, agent, reason, context, ask, expires_seconds } = given;
     const options = { agent, reason, context, ask, expiresMs: expires_seconds * 1000 };
-    return effects().handOff(requestOf(caller, given), capability, options, call);
+    return effects().handOff(requestOf(caller, given), capability, options, given);
   },
 });
 

@@ -73,7 +73,7 @@ const heartbeat = takes(
     }),
     holding: z.array(taskId).max(1000).default([]).meta({ description: 'The tasks that an http agent is working on.' }),
     cached: z.array(taskId).max(1000).optional().meta({
-      description: 'The suspended workflows whose code an http agent has kept.',
+      description: 'The suspended tasks whose code an http agent has kept.',
     }),
     stuck: z.int().min(0).optional().meta({
       description: 'The number of slots whose handlers still run although their attempts have ended.',

@@ -52,35 +52,58 @@ const WRITES: Record<string, (client: Context['client']) => Promise<unknown>> = 
   broadcast: (client) => client.broadcast('mail', { to: 'ann' }),
 };
 
+const REQUESTS = ['request', 'gather'];
+
 describe.each(['work', 'flow'])('in %s', (name) => {
   it.each(Object.keys(WRITES))('two equal calls of %s have two effects, and keep their results', async (write) => {
     const results = new Set<string>();
     const outcome = await run(async (context) => {
       results.add(JSON.stringify([await WRITES[write]!(context.client), await WRITES[write]!(context.client)]));
       await context.sleep('nap', HOUR);
-      if (context.attempt === 2) throw new Error('try again');
+      // After a failure, a plain handler would send its requests again.
+      if (context.attempt === 2 && !(name === 'work' && REQUESTS.includes(write))) throw new Error('try again');
     }, name);
     expect(outcome).toMatchObject({ status: 'completed' });
     expect(seen).toEqual([{ to: 'ann' }, { to: 'ann' }]);
     expect(results.size).toBe(1);
   });
+});
 
-  it('refuses a call whose arguments differ, in a way that the code cannot catch', async () => {
-    const outcome = await run(async (context) => {
-      await context.client.submit('mail', { at: world.clock.now() }).catch(() => seen.push('caught'));
-      await context.sleep('nap', HOUR);
-    }, name);
-    expect(outcome).toMatchObject({ status: 'dead', error: { code: 'CALL_NOT_REPEATABLE' } });
-    expect(outcome.error?.message).toContain('context.once(');
-    expect(seen).toHaveLength(1);
+it('refuses a call of a workflow whose arguments differ, in a way that the code cannot catch', async () => {
+  const outcome = await run(async (context) => {
+    await context.client.submit('mail', { at: world.clock.now() }).catch(() => seen.push('caught'));
+    await context.sleep('nap', HOUR);
+  }, 'flow');
+  expect(outcome).toMatchObject({ status: 'dead', error: { code: 'CALL_NOT_REPEATABLE' } });
+  expect(outcome.error?.message).toContain('context.once(');
+  expect(seen).toHaveLength(1);
+});
+
+it('makes the new writes of a retried handler, and skips the equal ones', async () => {
+  const outcome = await run(async ({ client, attempt }) => {
+    for (const n of attempt === 1 ? [1, 2] : [3, 2]) await client.submit('mail', { n });
+    if (attempt === 1) throw new Error('try again');
   });
+  expect([outcome.status, seen]).toEqual(['completed', [{ n: 1 }, { n: 2 }, { n: 3 }]]);
+});
+
+it.each([
+  ['at its top level', (_: Context, ask: () => Promise<void>) => ask()],
+  ['in once()', (context: Context, ask: () => Promise<void>) => context.once('poll', ask)],
+])('sends the request of a handler %s again after a failed attempt', async (_, around) => {
+  const outcome = await run((context) =>
+    around(context, async () => {
+      if ((await context.client.request('mail', 'mail', {})) !== 3) throw new Error('not yet');
+    }),
+  );
+  expect([outcome.status, seen.length]).toEqual(['completed', 3]);
 });
 
 it('accepts varying arguments inside once()', async () => {
   const outcome = await run(async (context) => {
     await context.once('mail', () => context.client.submit('mail', { at: world.clock.now() }));
     await context.sleep('nap', HOUR);
-  });
+  }, 'flow');
   expect([outcome.status, seen.length]).toEqual(['completed', 1]);
 });
 
@@ -88,7 +111,7 @@ it('lets a new call wait for a slower branch to repeat an earlier one', async ()
   const outcome = await run(async ({ client, sleep: nap }) => {
     const slow = sleep(world.clock, 5).then(() => client.submit('mail', { n: 1 }));
     await Promise.all([slow, nap('nap', HOUR).then(() => client.submit('mail', { n: 2 }))]);
-  });
+  }, 'flow');
   expect([outcome.status, seen]).toEqual(['completed', [{ n: 1 }, { n: 2 }]]);
 });
 
@@ -97,7 +120,7 @@ it('does not send a failed request again after a suspension', async () => {
     const code = await context.client.request('broken', 'broken', { n: 1 }).catch((error) => error.code);
     await context.sleep('nap', HOUR);
     return code;
-  });
+  }, 'flow');
   expect([outcome.output, seen.length]).toEqual(['REQUEST_FAILED', 1]);
 });
 
@@ -114,7 +137,7 @@ it('does not submit again after the first task has expired', async () => {
   await run(async (context) => {
     await context.client.submit('mail', { n: 1 }, { idempotencyKey: 'welcome' });
     await context.sleep('nap', 26 * HOUR);
-  });
+  }, 'flow');
   expect(seen).toHaveLength(1);
 });
 

@@ -136,10 +136,12 @@ describe.each(['workflow', 'handler'])('the input of a %s', (kind) => {
     await offer(ordering(shape));
   };
 
-  it('is the same after a wait', async () => {
-    await deploy({ id: id(), at: z.date().default(() => new Date(++count)), due: z.date(), on: inTime() });
+  it('is the same after a restart', async () => {
+    const shape = { id: id(), at: z.date().default(() => new Date(++count)), due: z.date(), on: inTime() };
+    await deploy(shape);
     const task = await submit({ due: new Date(7), on: 'Monday' });
     isLate = true;
+    await deploy(shape);
     await result(task);
     expect(seen).toEqual(Array(2).fill({ id: 'id 1', at: new Date(2), due: new Date(7), on: 'Monday' }));
   });
@@ -169,8 +171,11 @@ describe.each(['workflow', 'handler'])('the input of a %s', (kind) => {
   });
 
   it('keeps the instances that a transform makes', async () => {
-    await deploy({ id: id(), price: z.number().transform((cents) => new Money(cents)) });
-    await result(await submit({ price: 250 }));
+    const shape = { id: id(), price: z.number().transform((cents) => new Money(cents)) };
+    await deploy(shape);
+    const task = await submit({ price: 250 });
+    await deploy(shape);
+    await result(task);
     expect(seen.map(({ id, price }) => [id, (price as Money).usd])).toEqual(Array(2).fill(['id 1', 2.5]));
   });
 
@@ -182,7 +187,7 @@ describe.each(['workflow', 'handler'])('the input of a %s', (kind) => {
     await world.advance(5000);
     await replay(task);
     await world.advance(5000);
-    expect(seen).toEqual(Array(3).fill({ id: 'id 1', item: 'LAMP' }));
+    expect(seen).toEqual(Array(kind === 'workflow' ? 3 : 2).fill({ id: 'id 1', item: 'LAMP' }));
     const letters = await world.until(DeadLetters.of(world.client.instance));
     await world.until(letters.edit(await world.until(letters.show(task)), { item: 'desk' }));
     await replay(task);

@@ -31,12 +31,14 @@ async function start(id: string, handler: (context: Context) => unknown): Promis
 /** Runs the handler on ann until it sleeps, and then again on ben. */
 async function onTwoAgents(handler: (context: Context) => unknown): Promise<unknown> {
   await start('ann', handler);
-  const task = await world.client.submit('work', {}, { retry: { max_attempts: 1 } });
+  const task = await world.client.submit('work');
   await world.advance(10_000);
   expect(await world.client.task(task.id)).toMatchObject({ status: 'suspended' });
   await world.until(running.pop()!.stop());
   await start('ben', handler);
-  return world.until(world.client.result(task));
+  const result = await world.until(world.client.result(task));
+  expect(await world.client.task(task.id)).toMatchObject({ failed_attempts: 0 });
+  return result;
 }
 
 /** Runs the handler on ann, fails that attempt, and retries it on ben. */
@@ -195,15 +197,6 @@ it('answers a handoff once', async () => {
   });
   expect(await world.client.result(asker)).toMatchObject({ accepted: false, by: 'ann' });
 });
-
-it('fails a handler that splits different inputs in every attempt', async () => {
-  await start('ann', async ({ client, attempt, result }) => {
-    const { parts } = await client.coordination.split('part', [attempt]);
-    return result(parts[0]!);
-  });
-  const outcome = await world.until(world.client.outcome(await world.client.submit('work')));
-  expect(outcome).toMatchObject({ status: 'dead', error: { code: 'CALL_NOT_REPEATABLE' } });
-}, 30_000);
 
 it('makes the write of a finally block only after the wait', async () => {
   const thread = await world.client.threads.open('t');

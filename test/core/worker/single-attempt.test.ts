@@ -38,7 +38,7 @@ it('an outage after the effect does not repeat it, and is the cause of the dead 
   expect(pay).toHaveBeenCalledTimes(1);
 });
 
-it('a handler continues after its waits, a rate limit and a handoff, also on another agent', async () => {
+it('a handler continues after its waits, a rate limit and a handoff', async () => {
   const call = jest.fn().mockRejectedValueOnce(new RateLimitedError('Slow down'));
   const offers = [
     capability('triage', { retry }).handle(async (_, context) => {
@@ -50,11 +50,25 @@ it('a handler continues after its waits, a rate limit and a handoff, also on ano
   ];
   await offer(...offers);
   const id = await start('triage');
-  await world.advance(HOUR / 2);
-  await stopAgents();
-  await offer(...offers);
-  await world.advance(HOUR);
+  await world.advance(2 * HOUR);
   expect(await result(id)).toBe('paid');
+});
+
+it.each([
+  ['finishes while its agent drains', 3000, { status: 'completed' }],
+  ['is interrupted if it outlasts the drain', HOUR, INTERRUPTED],
+])('a handler that waits %s', async (_, ms, expected) => {
+  const charge = jest.fn();
+  const order = capability('order', { retry }).handle((_, context) => {
+    charge();
+    return context.sleep('cool off', ms);
+  });
+  await offer(order);
+  const id = await start('order');
+  await stopAgents();
+  await offer(order);
+  expect(await outcome(id)).toMatchObject(expected);
+  expect(charge).toHaveBeenCalledTimes(1);
 });
 
 it('a workflow with one attempt resumes from its recorded steps', async () => {

@@ -16,7 +16,7 @@ afterEach(() => w.close());
 
 const state = async (id: string): Promise<string | undefined> => (await w.client.task(id))?.status;
 
-it('a task that waits for a slow subtask holds no slot, and replays the results of its steps', async () => {
+it('a task that waits for a slow subtask holds no slot, and continues where it was', async () => {
   let [runs, charged] = [0, 0];
   const order = capability('order').handle(async (_, context) => {
     runs += 1;
@@ -50,7 +50,7 @@ it('a task that waits for a slow subtask holds no slot, and replays the results 
   expect(result).toMatchObject({ a: 10, b: 20 });
   await w.client.result(other);
   expect(charged).toBe(2);
-  expect(runs).toBeGreaterThanOrEqual(4);
+  expect(runs).toBe(2);
   expect(w.seen('task.submitted', { capability: 'slow' })).toHaveLength(4);
   expect(await w.client.task(task.id)).toMatchObject({ failed_attempts: 0, lost_attempts: 0 });
 });

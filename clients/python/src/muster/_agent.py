@@ -10,6 +10,7 @@ import signal
 import threading
 import uuid
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, Literal, Self, overload
 
 from . import _processes
@@ -37,6 +38,8 @@ Exposure = list[Literal["a2a", "mcp"]] | dict[str, Any]
 
 _STARTUP_RETRY = 30
 _STARTUP_PAUSE = 2
+_MAX_WAITING_PROCESSES = 16
+"""For each capability, since every waiting handler keeps its process."""
 
 
 def _record(
@@ -201,7 +204,8 @@ class Agent(Listeners):
             record = _record(signature, description, tags, retry, expose, untrusted, limits, route_by, breaker)
             if timeout is not None:
                 record = {**record, "timeout_ms": seconds(timeout) * 1000}
-            self._offer(Offer(record, invoke, None if timeout is None else seconds(timeout)))
+            offer = Offer(record, invoke, None if timeout is None else seconds(timeout))
+            self._offer(replace(offer, max_waiting=_MAX_WAITING_PROCESSES) if executor == "process" else offer)
             return function
 
         return register

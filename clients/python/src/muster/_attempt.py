@@ -5,7 +5,7 @@ import contextvars
 import functools
 import os
 import threading
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, asynccontextmanager, contextmanager
 from typing import Any, Protocol
 
@@ -63,8 +63,11 @@ class Attempt:
     """The time limit with which the attempt has begun."""
     cache: Cache | None = None
     """Set if the code of a workflow may stay in memory through a suspension."""
+    reside: Callable[[Attempt, asyncio.Event], Awaitable[None]] | None = None
+    """Keeps a plain handler waiting while its task is suspended. See _residents.py."""
+    may_be_resident = False
+    """Whether the API may have suspended the task for that."""
     spans: SpanSeries | None = None
-    """Set for a workflow."""
     cache_offers = 0
     """Increases whenever the task may have been suspended or resumed with its code in memory."""
 
@@ -132,9 +135,19 @@ class Attempt:
 
     def lose(self) -> None:
         """Aborts an attempt that the API has already ended. May be called from any thread."""
-        reason = LeaseLost(f"Task '{self.id}' was cancelled, timed out, or belongs to another attempt.")
-        self.loop.call_soon_threadsafe(self.abort, reason)
+        self.loop.call_soon_threadsafe(self.abort, self.lost())
         self.stopped.set()
+
+    def lost(self) -> LeaseLost:
+        return LeaseLost(f"Task '{self.id}' was cancelled, timed out, or belongs to another attempt.")
+
+    def resumed(self, number: int) -> None:
+        """The code has stayed in memory through a suspension, and continues in this attempt."""
+        self.task = {**self.task, "attempt": number}
+        if self.spans is not None:
+            self.spans.next(number)
+        if self.timeout is not None:
+            self.limit(self.timeout)
 
     def check(self) -> None:
         """Raises the reason if the attempt was aborted."""

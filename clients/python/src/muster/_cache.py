@@ -78,11 +78,7 @@ class WorkflowCache:
         attempt.check()
         attempt.cache_offers += 1
         del self._entries[attempt]
-        attempt.task = {**attempt.task, "attempt": answer["attempt"]}
-        if attempt.spans is not None:
-            attempt.spans.next(answer["attempt"])
-        if attempt.timeout is not None:
-            attempt.limit(attempt.timeout)
+        attempt.resumed(answer["attempt"])
 
     def yield_memory(self) -> None:
         """Drops the older half of the workflows if memory is short."""

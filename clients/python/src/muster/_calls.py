@@ -1,7 +1,7 @@
 """Names the writes of `context.client`, which the API then performs once per task.
 
 A name consists of the enclosing step, the request, and the number of equal requests before it in this run of the code.
-Outside steps, a request with other arguments may be an earlier one whose arguments vary. It therefore also has a place
+In a workflow, outside steps, a request with other arguments may be an earlier one whose arguments vary. It therefore also has a place
 among the requests to its target, and the API refuses it if an earlier attempt has filled that place.
 """
 
@@ -80,7 +80,7 @@ class RecordedCalls:
             name = f"{digest}:{occurrence}"
             self._tries[name] += 1
             fields = {"name": name, "try": self._tries[name]}
-            if scope is not self._root or key:
+            if scope is not self._root or key or self._steps.versions is None:
                 return await self._send(fields, send)
             return await self._send_in_series(request, body, fields, send)
 
@@ -125,8 +125,8 @@ def _without_times(body: Mapping[str, Any]) -> Mapping[str, Any]:
 
 def _not_repeatable(request: str) -> MusterError:
     return MusterError(
-        f"The handler has sent '{request}' with other arguments than in an earlier attempt, so Muster cannot tell a "
-        "repeated effect from a new one. Next: make the call inside context.once(NAME, function) or a step, or pass "
+        f"The workflow has sent '{request}' with other arguments than in an earlier run, so Muster cannot tell a "
+        "repeated effect from a new one. Next: make the call inside a step, or pass "
         "an `idempotency_key`, with one name for each intended effect.",
         code="CALL_NOT_REPEATABLE",
     )

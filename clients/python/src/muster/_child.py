@@ -30,6 +30,8 @@ _RETURN_WITHIN = 1
 """A handler that still runs this long after its attempt has ended costs the child its life."""
 
 _Send = Callable[[Mapping[str, Any]], None]
+_resumptions: asyncio.Queue[int] = asyncio.Queue()
+"""The numbers of the attempts in which the waiting handler continues."""
 
 
 def main(channel: int, lifeline: int) -> None:
@@ -93,6 +95,11 @@ async def _serve(connection: socket.socket, setup: Mapping[str, Any], offers: Ma
         if "grace" in message:
             session.grace = (asyncio.get_running_loop().time(), message["grace"])
             continue
+        if "resumed" in message:
+            _resumptions.put_nowait(message["resumed"])
+            continue
+        while not _resumptions.empty():
+            _resumptions.get_nowait()
         session.instance = message["instance"]
         running = asyncio.create_task(_run(session, offers, message, send))
         running.add_done_callback(_exit_after_error)
@@ -111,6 +118,21 @@ class _ChildAttempt(Attempt):
     def __init__(self, session: Session, task: Mapping[str, Any], send: _Send) -> None:
         super().__init__(session, task)
         self._send = send
+        self.reside = lambda _, wake: self._reside(wake)
+
+    async def _reside(self, wake: asyncio.Event) -> None:
+        """The agent frees the slot and resumes the task. If the attempt ends instead, it kills this process."""
+
+        async def report_wake() -> None:
+            await wake.wait()
+            self._send({"wake": True})
+
+        self._send({"reside": True})
+        waking = asyncio.create_task(report_wake())
+        try:
+            self.resumed(await _resumptions.get())
+        finally:
+            waking.cancel()
 
     def limit(self, seconds: float) -> None:
         pass

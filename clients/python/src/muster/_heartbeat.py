@@ -1,10 +1,11 @@
-"""Renews the agent's lease, aborts the attempts that it has lost, and learns which cached workflows can resume.
+"""Renews the agent's lease, aborts the attempts that it has lost, and learns which suspended code can resume.
 
 This runs in its own thread with its own connection, so a handler that blocks the event loop does not cost the lease.
 The connection stays open, because the API takes its end as a sign that the process has died.
 """
 
 import asyncio
+import random
 import time
 
 import httpx
@@ -17,6 +18,7 @@ from ._worker import Worker
 from .errors import AgentNotFound, AgentReplaced, MusterError
 
 _WAIT = 10
+_MAX_WAITING = 900
 _PAUSE = 0.25
 _MAX_BACKOFF = 1
 _RESPONSE_TIME = 3
@@ -44,9 +46,12 @@ async def _beat(session: Session, worker: Worker, main: asyncio.AbstractEventLoo
         while True:
             instance = session.instance
             offers = {attempt: attempt.cache_offers for attempt in worker.held()}
-            listed = [attempt for attempt in offers if attempt not in worker.cache]
+            waiting = worker.residents.waiting()
+            listed = [attempt for attempt in offers.keys() - waiting if attempt not in worker.cache]
             ids = {attempt.id for attempt in listed}
-            cached = [attempt.id for attempt in worker.cache.suspended()] or None
+            # The API repeats a recall every five seconds, so a sample is enough.
+            sample = waiting if len(waiting) <= _MAX_WAITING else random.sample(waiting, _MAX_WAITING)
+            cached = [attempt.id for attempt in worker.cache.suspended() + sample] or None
             wait = 0 if time.monotonic() - failed_at < _REASSURE_FOR else wait
             more = present(stuck=worker.stuck, port=port, cached=cached)
             body = dumps({"instance": instance, "holding": list(ids), "wait_seconds": wait, **more})
@@ -68,7 +73,7 @@ async def _beat(session: Session, worker: Worker, main: asyncio.AbstractEventLoo
             else:
                 answer = response.json()
                 main.call_soon_threadsafe(session.confirm, instance, answer["agent_id"])
-                main.call_soon_threadsafe(worker.cache.recall, answer.get("recalled", ()))
+                main.call_soon_threadsafe(worker.recall, answer.get("recalled", ()))
                 # A listed task may have been cached, or have ended and been claimed again since. It is then not lost.
                 listed = [attempt for attempt in listed if attempt.cache_offers == offers[attempt]]
                 for attempt in listed + [attempt for attempt in worker.held() if attempt.id not in ids]:

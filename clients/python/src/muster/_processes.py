@@ -81,8 +81,7 @@ class Processes:
         is_reusable = False
         try:
             child.send(job)
-            while "extend" in (reply := await child.receive(f"ran '{attempt.task['capability']}'")):
-                attempt.extend_limit(reply["extend"])
+            reply = await _follow(child, attempt)
             is_reusable = reply["has_returned"]
         finally:
             if is_reusable:
@@ -124,6 +123,34 @@ class Processes:
     def _keep_if_loaded(self, child: _Child, loading: asyncio.Task[None]) -> None:
         if not loading.cancelled() and loading.exception() is None:
             self._idle.append(child)
+
+
+async def _follow(child: _Child, attempt: Attempt) -> dict[str, Any]:
+    """Acts for the attempt in a child, and returns the reply that ends it."""
+    wake = asyncio.Event()
+    residing: asyncio.Task[None] | None = None
+
+    async def reside(wake: asyncio.Event) -> None:
+        assert attempt.reside is not None
+        try:
+            await attempt.reside(attempt, wake)
+        except (MusterError, Suspended) as error:
+            attempt.abort(error)
+        else:
+            child.send({"resumed": attempt.task["attempt"]})
+
+    try:
+        while "end" not in (reply := await child.receive(f"ran '{attempt.task['capability']}'")):
+            if "extend" in reply:
+                attempt.extend_limit(reply["extend"])
+            elif "reside" in reply:
+                residing = asyncio.create_task(reside(wake := asyncio.Event()))
+            else:
+                wake.set()
+        return reply
+    finally:
+        if residing is not None:
+            residing.cancel()
 
 
 class _Child:

@@ -1,4 +1,4 @@
-"""In a test world, code runs again after every wait, as it does in production if the wait is slow."""
+"""In a test world, a workflow runs again after every wait, as it does in production if the wait is slow."""
 
 from collections.abc import Mapping
 from typing import Any

@@ -111,6 +111,8 @@ class Steps:
         self._is_strict = is_strict
         self._renews_keys = renews_keys
         self._received = 0
+        self._acted_after = -1
+        """`_received` when the code last began work that is no step."""
         self._last: tuple[str, float] | None = None
         self._errors: list[tuple[str, Exception]] = []
         self._raised_in: list[tuple[str, Exception, asyncio.Task[Any] | None]] = []
@@ -134,7 +136,13 @@ class Steps:
     @functools.cached_property
     def _turns(self) -> Turns:
         """Created on first use: it forms a reference cycle, whose collection would slow down every short task."""
-        return Turns(self.attempt, self.versions, self._instead_of, self._is_strict, self._renews_keys)
+        options = (self._is_strict, self._renews_keys)
+        return Turns(self.attempt, self.versions, self._instead_of, *options, lambda: self.is_resident)
+
+    @property
+    def is_resident(self) -> bool:
+        """Whether the code waits in memory. A workflow resumes from its history instead, and a graph from its state."""
+        return self.versions is None and self.is_replayed and self.attempt.reside is not None
 
     async def call(self, verb: str, body: Mapping[str, Any]) -> Json:
         await self.readings.save()
@@ -189,6 +197,7 @@ class Steps:
         """For work that is no step, and must end before the task does. `holds`: it also prevents a suspension."""
         ended: asyncio.Future[None] = self.attempt.loop.create_future()
         self._add_work(ended)
+        self._acted_after = self._received
         try:
             with self.hold() if holds else nullcontext():
                 yield
@@ -461,6 +470,13 @@ class Steps:
     async def _suspend(self) -> Json:
         """Returns if there is news, or when the task has resumed with its code in memory."""
         self.failures.pass_all()
+        if self.is_resident and (reside := self.attempt.reside) is not None:
+            self.attempt.may_be_resident = True
+            answer = await self._take_turn({"mode": "suspend"})
+            if "resident" in answer:
+                await reside(self.attempt, self._news)
+            self.attempt.may_be_resident = False
+            return answer
         cache = self.attempt.cache
         if cache is None or self.versions is None or _replays.forced or "fit" in self.changes.report():
             return await self._take_turn({"mode": "suspend"})
@@ -578,8 +594,8 @@ class Steps:
             _replays.forced and name in self._open and _replays.forced.is_due(self.attempt, self._open[name].command)
         ):
             return
-        # The API would count it as an interruption of a single attempt.
-        if self.versions is None and self.attempt.task["max_attempts"] == 1:
+        # No wait restarts a plain handler. For a graph with a single attempt, this would be an interruption.
+        if self.is_resident or (self.versions is None and self.attempt.task["max_attempts"] == 1):
             return
         if not (self.is_held or any(step.code for step in self._open.values()) or self._is_working()):
             self.attempt.abort(Stopping(f"Task '{self.attempt.id}' is replayed after the wait '{name}'."))
@@ -651,6 +667,7 @@ class Steps:
             "failed": [name for name, step in self.begun.items() if has_failed(step)],
             "causes": [*causes, *self.timers.to_restart(thrown)],
             "retried": [name for name in causes if "retry" in self.begun[name].command],
+            "has_acted": self._acted_after == self._received,
         }
         unusable = [name for given, names in self.rejections if any(given is each for each in thrown) for name in names]
         final = (await self._end_turn(end, self.open_steps, unusable))["error"]

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import deque
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from ._attempt import Attempt
@@ -26,6 +26,7 @@ class Turns:
         refuse_outcome: Refuse,
         is_strict: bool,
         renews_keys: bool | None,
+        is_resident: Callable[[], bool],
     ) -> None:
         self.number = 0
         self.roles: dict[str, str] = {}
@@ -34,6 +35,7 @@ class Turns:
         self._versions = versions
         self._is_strict = is_strict
         self._renews_keys = renews_keys
+        self._is_resident = is_resident
         self._listing = Listing(refuse_outcome, attempt.task["attempt"] > 1)
         self._served: deque[int] = deque(maxlen=_MAX_LAG)
         self._lag = 1
@@ -91,9 +93,16 @@ class Turns:
     async def call(self, verb: str, body: Mapping[str, Any]) -> Json:
         """Calls an operation that may end the attempt."""
         attempt = self._attempt
-        answer = await self._post(verb, body)
+        is_resident = self._is_resident() and verb in ("steps", "once", "hand-off")
+        while True:
+            answer = await self._post(verb, {**body, "resident": True} if is_resident else body)
+            # The caller of a turn waits itself, since it knows what else must wake the handler.
+            if "resident" not in answer or verb == "steps":
+                break
+            assert attempt.reside is not None
+            await attempt.reside(attempt, asyncio.Event())
         attempt.untrusted = attempt.untrusted or answer.get("untrusted")
-        if "ended" in answer and "cached_bytes" not in answer:
+        if "ended" in answer and answer.keys().isdisjoint({"cached_bytes", "resident"}):
             attempt.abort(Suspended(f"The attempt at task '{attempt.id}' has ended: {answer['ended']}."))
             attempt.check()
         return answer

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import deque
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
@@ -13,6 +13,7 @@ from ._blocking import cancel
 from ._cache import WorkflowCache
 from ._failure import error_record, failure_of
 from ._middleware import HandlerCall, HandlerOutcome, through_middleware
+from ._residents import Residents
 from ._results import Results
 from ._session import Session, survive
 from ._tracing import SpanSeries, span
@@ -20,6 +21,8 @@ from ._transport import log
 from .errors import LeaseLost, MusterError, NonRetryable, Suspended, TaskTimeout
 
 MAX_HELD = 1000
+_MAX_LISTED = 10_000
+"""A claim lists every attempt, including the waiting ones."""
 _MAX_CLAIM = 100
 _WAIT = 30
 _REPORT_GRACE = 5
@@ -41,6 +44,8 @@ class Offer:
     invoke: Invoke
     """Returns the result as JSON. Raises Suspended if the API has already ended the attempt."""
     timeout: float | None = None
+    max_waiting: int = 1000
+    """With this many handlers waiting in memory, the agent claims only the tasks that they need."""
 
     async def call(self, attempt: Attempt) -> Any:
         """Invokes the handler inside the agent's middleware."""
@@ -83,6 +88,7 @@ class Worker:
     def __init__(self, session: Session, offers: Mapping[str, Offer], concurrency: int) -> None:
         self.results = Results(session)
         self.cache = WorkflowCache(self._leave_slot)
+        self.residents = Residents(session, self._leave_slot)
         if any("workflow" in offer.record.get("tags", ()) for offer in offers.values()):
             _contention.install()
         self._session = session
@@ -98,14 +104,20 @@ class Worker:
         self._runs: set[asyncio.Task[None]] = set()
         self._changed = asyncio.Event()
         self._returning: deque[tuple[asyncio.Task[_End | None], asyncio.Future[None]]] = deque()
-        """The cached workflows that wait for a slot to resume in."""
+        """The suspended code that waits for a slot to resume in."""
         self._claiming: asyncio.Task[list[Mapping[str, Any]]] | None = None
         self._requested = 0
         """The slots for which that claim asks."""
+        self._has_claimed = False
 
     def held(self) -> list[Attempt]:
         """May be called from any thread."""
         return list(self._held.copy())
+
+    def recall(self, tasks: Sequence[str]) -> None:
+        if tasks:
+            self.cache.recall(tasks)
+            self.residents.recall(tasks, self._held)
 
     @property
     def stuck(self) -> int:
@@ -118,11 +130,11 @@ class Worker:
         await self._session.is_heard.wait()
         while True:
             # A slot is free while its result is being sent, but unsent results must not accumulate without bound.
-            cached = len(self.cache.suspended())
-            unreported = min(2 * self._concurrency + cached, MAX_HELD) - len(self._held)
+            cached = len(self.cache.suspended()) + len(self.residents.waiting())
+            unreported = min(min(2 * self._concurrency, MAX_HELD) + cached, _MAX_LISTED) - len(self._held)
             self._return_slots()
             slots = self._concurrency - len(self._handlers)
-            # A spare slot lets a cached workflow resume without ending the claim.
+            # A spare slot lets suspended code resume without ending the claim.
             free = min(slots - (cached > 0 and slots > 1), unreported, _MAX_CLAIM)
             if free <= 0:
                 self._changed.clear()
@@ -130,6 +142,7 @@ class Worker:
                 continue
             tasks = await self._claim_for_slots(free)
             # An earlier attempt of a task may still run here, if the API has ended it unnoticed.
+            self._has_claimed = bool(tasks)
             claimed = {task["id"] for task in tasks}
             for attempt in self._held:
                 if attempt.id in claimed:
@@ -181,6 +194,9 @@ class Worker:
         holding = list({attempt.id for attempt in self._held})
         # The handler's own schema may accept more than its JSON Schema describes.
         body = {"holding": holding, "max": count, "wait_seconds": wait, "validate_input": False}
+        if count > 0:
+            limits = {name: offer.max_waiting for name, offer in self._offers.items()}
+            body.update(self.residents.claim_fields(limits, has_claimed=self._has_claimed))
         try:
             return list((await self._session.call("claim", body, wait=wait))["tasks"])
         except MusterError as error:
@@ -196,6 +212,7 @@ class Worker:
     async def drain(self, seconds: float, hurry: asyncio.Event) -> None:
         """Waits for the running tasks, then releases the rest. Call this after cancelling claim()."""
         self.cache.close()
+        self.residents.close()
         self._return_slots()
         # Releases the tasks of a claim whose response was not read.
         releasing = asyncio.create_task(asyncio.wait_for(self._stop_claiming(), _REPORT_GRACE))
@@ -216,6 +233,7 @@ class Worker:
 
     def _start(self, attempt: Attempt) -> None:
         attempt.cache = self.cache if self.cache.is_enabled else None
+        attempt.reside = self.residents.wait
         handler = self._held[attempt] = asyncio.create_task(handle(attempt, self._offers))
         self._handlers.add(handler)
         handler.add_done_callback(self._free_slot)
@@ -237,6 +255,7 @@ class Worker:
             if not handler.done():
                 attempt.loop.call_later(_STUCK_AFTER, self._check_stuck, handler)
             await self.cache.release(attempt)
+            await self.residents.release(attempt, is_reported=end is not None)
             if end is not None:
                 await self._report(attempt, end)
         finally:
@@ -292,8 +311,7 @@ async def handle(attempt: Attempt, offers: Mapping[str, Offer]) -> _End | None:
         if (timeout := task.get("timeout_seconds", offer.timeout)) is not None:
             attempt.timeout = timeout
             attempt.limit(timeout)
-        if "workflow" in offer.record.get("tags", ()):
-            attempt.spans = SpanSeries()
+        attempt.spans = SpanSeries()
         attributes = {
             "muster.task.id": attempt.id,
             "muster.task.attempt": task["attempt"],

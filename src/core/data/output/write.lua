@@ -49,7 +49,7 @@ local function measure(key, from, to, is_new)
 end
 
 local function write(from, to, channel, id, token, batch, follows, max)
-  local task = HMGET(KEY.task(id), TASK.state, TASK.token, TASK.submitted_at, TASK.root, TASK.active_at)
+  local task = HMGET(KEY.task(id), TASK.state, TASK.token, TASK.resident, TASK.submitted_at, TASK.root, TASK.active_at)
   -- NOTICE_BATCH in store.ts.
   local is_notice = batch == '-1'
   if not task.state or not is_notice and task.token ~= token then return 'stale' end
@@ -63,7 +63,7 @@ local function write(from, to, channel, id, token, batch, follows, max)
   if is_notice and not is_new and redis.call('HEXISTS', key, 's' .. first_segment) == 1 then return 'stored' end
   if not is_notice and tonumber(batch) <= last_batch then return 'stored' end
   local is_chunks = channel == 'chunks'
-  if is_chunks and not is_notice and task.state ~= 'running' then return 'stale' end
+  if is_chunks and not is_notice and task.state ~= 'running' and not task.resident then return 'stale' end
   local added, freed, sizes = measure(key, from, to, is_new)
   local live, total = (output.live or 0) + added - freed, (output.total or 0) + added
   if added > 0 and max and (live > max or total > max * DISCARDED_FACTOR) then return 'full' end

@@ -116,9 +116,10 @@ local function keep_for_lender(id)
   end
 end
 
--- A pause or a concurrency of 0 does not keep a running task from its slot. -> whether it has all its slots again
-local function take_back(id, task)
-  local uses, is_full = task.lends_in == task.token and uses_of(task.lends or '') or {}, false
+-- Takes a slot of each limit for a handler that has begun, or asks that the next free ones be kept for it. A pause or
+-- a concurrency of 0 does not keep such a handler from its slot. -> whether it has them all
+local function retake(id, limit)
+  local uses, is_full = uses_of(limit), false
   for _, use in ipairs(uses) do
     is_full = is_full or free_slots_of(use.key) <= 0 and redis.call('EXISTS', KEY.using(use.key)) == 1
   end
@@ -130,6 +131,12 @@ local function take_back(id, task)
       withdraw_invitation(use.key, id)
     end
   end
-  if not is_full then redis.call('HDEL', KEY.task(id), TASK.lends_in) end
   return not is_full
+end
+
+-- -> whether the task has all the slots that it has lent again
+local function take_back(id, task)
+  local has_all = retake(id, task.lends_in == task.token and task.lends or '')
+  if has_all then redis.call('HDEL', KEY.task(id), TASK.lends_in) end
+  return has_all
 end

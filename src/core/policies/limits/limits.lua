@@ -355,6 +355,7 @@ return {
   invite_again = invite_again,
   wait_again = wait_again,
   lend = lend,
+  retake = retake,
   take_back = take_back,
   free_slot = free_slot,
   free_slots = free_slots,

@@ -39,12 +39,24 @@ export const waitsForAgent = (task: Task, agent: string, capabilities: readonly 
  * `awaitedBy`: what the handler of a running task is known to wait for. It may wait for any of its descendants too. The
  * reads are not atomic.
  */
-export async function readLockNeeds(
+export const readLockNeeds = (stores: NeedStores, lock: string, awaitedBy?: AwaitedBy): Promise<LockNeeds> =>
+  readNeeds(stores, [], [lock], awaitedBy);
+
+/** The capabilities of the queued tasks that must run before these tasks can end. */
+export async function neededCapabilities(stores: NeedStores, tasks: readonly string[]): Promise<Set<string>> {
+  const { needs } = await readNeeds(stores, tasks, []);
+  return new Set(needs.filter(({ task }) => task.status !== 'running').map(({ task }) => task.capability));
+}
+
+type AwaitedBy = (id: string) => readonly string[];
+
+async function readNeeds(
   stores: NeedStores,
-  lock: string,
-  awaitedBy: (id: string) => readonly string[] = () => [],
+  firstTasks: readonly string[],
+  firstLocks: readonly string[],
+  awaitedBy: AwaitedBy = () => [],
 ): Promise<LockNeeds> {
-  const locks = new Set([lock]);
+  const locks = new Set<string>();
   const ids = new Set<string>();
   const needs: LockNeed[] = [];
   const waiting: string[] = [];
@@ -81,7 +93,7 @@ export async function readLockNeeds(
       ...names.filter((name) => !locks.has(name) && locks.add(name)).map(visitLock),
     ]);
   };
-  await visitLock(lock);
+  await visit(firstTasks, firstLocks);
   return { needs, waiting, ids: [...ids] };
 }
 

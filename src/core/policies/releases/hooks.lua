@@ -35,7 +35,7 @@ function hooks.started(id, task, holder, token, unsaved, note)
 end
 
 function hooks.attempt_ended(id, task, settlement, has_run)
-  if settlement.verdict == 'suspend' and has_releases() then lazy.pins.to_holder(id) end
+  if settlement.verdict == 'suspend' and not settlement.resident and has_releases() then lazy.pins.to_holder(id) end
   if has_run and not task.version then lazy.pins.keep_version(id, task) end
 end
 

@@ -9,8 +9,8 @@
 local MAX_TOOL_ERRORS = 10
 local id, token, line = unpack(ARGV, 4, 6)
 local key = KEY.task(id)
-local task = HMGET(key, TASK.state, TASK.token, TASK.tool_errors)
-if task.state ~= 'running' or task.token ~= token then return 0 end
+local task = HMGET(key, TASK.state, TASK.token, TASK.resident, TASK.tool_errors)
+if not accepts_token(task, token) then return 0 end
 local lines = {}
 for earlier in string.gmatch(task.tool_errors or '', '[^\n]+') do
   if earlier ~= line then lines[#lines + 1] = earlier end

@@ -318,7 +318,7 @@ export function nextGrantedTask({ task, grant }: NonNullable<SettleAnswer['next'
 /** Emits task.started. Capability and priority come from the task's message or record. */
 export function announceStart(
   emitter: Emitter,
-  { id: task, attempt, waitedMs: waited_ms }: Grant,
+  { id: task, attempt, waitedMs: waited_ms }: Pick<Grant, 'id' | 'attempt' | 'waitedMs'>,
   message: Pick<TaskMessage, 'capability' | 'priority' | 'step' | 'labels'>,
   agent: string,
   root: string | undefined,

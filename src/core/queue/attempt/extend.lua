@@ -8,7 +8,10 @@
 -- @include core/queue/task/prelude
 
 local id, token, ms = unpack(ARGV, 4, 6)
-local task = HMGET(KEY.task(id), TASK.state, TASK.token, TASK.timeout, TASK.deadline_at, TASK.finished_at)
+local task =
+  HMGET(KEY.task(id), TASK.state, TASK.token, TASK.resident, TASK.timeout, TASK.deadline_at, TASK.finished_at)
+-- No timeout runs while a handler waits, and it resumes with its full time.
+if task.resident and task.token == token then return 1 end
 if task.state ~= 'running' or task.token ~= token then
   if not task.finished_at or task.token ~= token then return 0 end
   if ms == '0' then

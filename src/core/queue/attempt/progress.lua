@@ -8,7 +8,7 @@
 
 local id, token, fraction, note = unpack(ARGV, 4, 7)
 local key = KEY.task(id)
-local task = HMGET(key, TASK.state, TASK.token)
-if task.state ~= 'running' or task.token ~= token then return 0 end
+local task = HMGET(key, TASK.state, TASK.token, TASK.resident)
+if not accepts_token(task, token) then return 0 end
 redis.call('HSET', key, TASK.progress, fraction, TASK.progress_note, note, TASK.active_at, NOW)
 return 1

@@ -36,7 +36,7 @@ function verdictDetails(verdict: Verdict): object | undefined {
     case 'die':
       return { reason: verdict.reason, max_attempts: verdict.maxAttempts };
     case 'suspend': {
-      const { any, reads = [], keepsLocks, cached, changes, attempt, afterMs, hasRequested } = verdict;
+      const { any, reads = [], keepsLocks, cached, resident, changes, attempt, afterMs, hasRequested } = verdict;
       const delayMs = afterMs === undefined ? undefined : Math.ceil(afterMs);
       return {
         for: verdict.for,
@@ -44,6 +44,7 @@ function verdictDetails(verdict: Verdict): object | undefined {
         reads,
         keeps_locks: keepsLocks,
         cached,
+        resident,
         changes,
         attempt,
         delay_ms: delayMs,

@@ -112,9 +112,11 @@ export type Verdict =
       readonly hasRequested?: true;
       /** The holder keeps the code in memory, and gets the first chance to resume it. See QueueStore.resumeCached. */
       readonly cached?: true;
+      /** The plain handler keeps waiting in the holder's memory, and resumes only there. See resume-resident.lua. */
+      readonly resident?: true;
       /** With `cached` and `any`, after resumeCached(): `for` has only the targets that are new since then. */
       readonly changes?: TargetChanges;
-      /** With `cached`: the attempt that ends. The next one has the same token, and a delayed copy must not end it. */
+      /** With `cached` or `resident`: the attempt that ends. A delayed copy must not end the next, which has its token. */
       readonly attempt?: number;
     }
   /**

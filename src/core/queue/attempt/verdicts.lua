@@ -85,7 +85,7 @@ end
 function verdicts.suspend(settlement, task, changes)
   local id, key = settlement.id, KEY.task(settlement.id)
   end_attempt(settlement, task, true)
-  allow_rerun(settlement)
+  if not settlement.resident then allow_rerun(settlement) end
   redis.call('HINCRBY', key, TASK.suspensions, 1)
   redis.call('HSET', key, TASK.suspended_at, NOW)
   -- Its next attempt is no retry.

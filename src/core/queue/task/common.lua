@@ -106,6 +106,9 @@ local UNCONFIRMED = '0'
 -- A task that is not stored counts as ended.
 local function is_final(state) return not state or state == 'completed' or state == 'dead' or state == 'cancelled' end
 
+-- Whether the code that has this token may write. `task` needs the fields state, token and resident.
+local function accepts_token(task, token) return (task.state == 'running' or task.resident) and task.token == token end
+
 local function next_attempt(task) return (tonumber(task.attempt) or 0) + 1 end
 
 -- Matches the priority in a body. The field precedes all text that users choose.

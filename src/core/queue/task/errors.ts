@@ -123,7 +123,7 @@ export const CallNotRepeatable = defineError(
   'CALL_NOT_REPEATABLE',
   { status: 409, retryable: false },
   (id: string, call: string) =>
-    `The handler of task '${id}' called ${call}() with other arguments than in an earlier attempt, so Muster cannot tell a repeated effect from a new one. The call had no effect. Write context.once('NAME', () => ${call}(...)), with one name for each intended effect.`,
+    `Workflow '${id}' called ${call}() with other arguments than in an earlier run, so Muster cannot tell a repeated effect from a new one. The call had no effect. Write context.once('NAME', () => ${call}(...)), with one name for each intended effect.`,
 );
 export const WaitCycle = defineError(
   'WAIT_CIRCLE',

@@ -277,7 +277,8 @@ export const queueFields = {
     'wc',
     '1: its holder has kept its code in memory through a suspension, and `open` outlasts the next one',
   ),
-  recalled: flag('wr', '1: a cached task can resume, and its holder has been told'),
+  resident: flag('wm', '1: it is suspended, but its handler waits in the memory of its holder, and keeps its token'),
+  recalled: flag('wr', '1: a cached or resident task can resume, and its holder has been told'),
   wake: text('wk', 'token of the attempt that listens for new entries of its history, or "due" if there are some'),
   history_mark: text(
     'hm',

@@ -2,6 +2,7 @@
 -- scripts that suspend tasks or finish their targets, used as lazy.suspended.wake(...).
 --
 -- The holder of a cached task still has its code in memory, and gets the first chance to resume it (resume-cached.lua).
+-- A resident task is a plain handler that waits there. It resumes nowhere else while its holder has a lease.
 --
 -- A target is what a task waits for: a task id, '#run:<id>', '#vote:<id>', '#approval:<key>', '#handoff:<number>',
 -- '#event:<name>' or '#inbox:<name>'. The last four are answered directly to the task. Policies add further kinds.
@@ -75,14 +76,14 @@ local function notify_holder(id, holder) notify(holder, '{"kind":"recall","id":"
 -- Clears a task's suspension state, except its targets.
 local function stop_waiting(id, task)
   redis.call('ZREM', KEY.suspended, id)
-  redis.call('HDEL', KEY.task(id), TASK.resumes_at, TASK.resumes_on, TASK.recalled)
+  redis.call('HDEL', KEY.task(id), TASK.resumes_at, TASK.resumes_on, TASK.recalled, TASK.resident)
   policies.resumed(id, task)
 end
 
 -- Clears all of it. The holder of a cached task is told, so that it frees the memory.
 local function forget_waiting(id, task)
   stop_waiting(id, task)
-  if task.cached then notify_holder(id, task.holder) end
+  if task.cached or task.resident then notify_holder(id, task.holder) end
   forget_targets(id, task)
 end
 
@@ -91,10 +92,16 @@ local function schedule_check(id, resumes_at, targets)
   redis.call('ZADD', KEY.suspended, digits(math.min(resumes_at or at, at)), id)
 end
 
--- Asks the holder of a cached task to resume it.
+-- Asks the holder of a cached or resident task to resume it.
 local function recall(id, holder)
   redis.call('HSET', KEY.task(id), TASK.recalled, 1, TASK.resumes_at, NOW)
   redis.call('ZADD', KEY.suspended, digits(now + RECALL_MS), id)
+  notify_holder(id, holder)
+end
+
+-- The handler of a resident task must not continue. Its holder is told, so that it frees the memory.
+local function evict(id, holder)
+  redis.call('HDEL', KEY.task(id), TASK.resident)
   notify_holder(id, holder)
 end
 
@@ -191,13 +198,14 @@ local function suspend(id, task, wait, after)
     waits = change_targets(id, wait['for'], wait.changes, resumes_at) and not is_woken
   else
     if task.cached then forget_targets(id, task) end
-    if is_woken or not set_targets(id, wait['for'], wait.any, resumes_at) then
+    waits = not is_woken and set_targets(id, wait['for'], wait.any, resumes_at)
+    if not waits and not wait.resident then
       if wait.cached then notify_holder(id, task.holder) end
       return false
     end
-    waits = true
   end
   redis.call('HSET', key, TASK.state, 'suspended', TASK.resumes_on, wait.any and 'any' or 'all')
+  if wait.resident then redis.call('HSET', key, TASK.resident, 1) end
   if wait.cached then
     redis.call('HSET', key, TASK.cached, 1)
     redis.call('PEXPIRE', KEY.endLog(id), CACHED_LOG_MS)
@@ -211,9 +219,12 @@ local function suspend(id, task, wait, after)
   return true
 end
 
--- Any agent may then run the task from its start.
+-- Any agent may then run the task from its start, unless its handler is still alive.
 local function resume(id, ready)
   local task = read_task(id)
+  if task.resident and (tonumber(redis.call('ZSCORE', KEY.instances, task.holder)) or 0) > now then
+    return recall(id, task.holder)
+  end
   forget_waiting(id, task)
   make_ready(id, ready, task)
 end
@@ -302,6 +313,7 @@ end
 return {
   stop_waiting = stop_waiting,
   forget_waiting = forget_waiting,
+  evict = evict,
   resume = resume,
   keep_results = keep_results,
   suspend = suspend,

@@ -15,7 +15,7 @@
 
 local id, number, answer, accepted, capability, agent, body = unpack(ARGV, 4, 10)
 local target = '#handoff:' .. number
-local task = HMGET(KEY.task(id), TASK.state, TASK.token, TASK.asks)
+local task = HMGET(KEY.task(id), TASK.state, TASK.token, TASK.asks, TASK.resident, TASK.holder)
 if not task.state then return { 'unknown', {} } end
 local waits = false
 if task.state == 'suspended' then
@@ -26,6 +26,7 @@ end
 if not waits or redis.call('HEXISTS', KEY.handoffs(id), number) == 0 then return { 'not_waiting', {} } end
 if accepted == '1' then
   transfer(id, number, answer, capability, agent, body)
+  if task.resident then lazy.suspended.evict(id, task.holder) end
 else
   record_answer(id, number, answer)
 end

@@ -14,7 +14,7 @@
 --   with `requested`: pairs of a key and its JSON ('' deletes it), for the question, risk and schema of each approval
 -- Its reply: {"unknown"} | {"stale"}
 --   | {"seen", now, state, capability, attempt, submitted_at, 1 if it was woken | 0, {values | ''}, lost_attempts,
---     the release that `pins` has pinned it to | '', its holder if it is cached and cannot resume yet | '',
+--     the release that `pins` has pinned it to | '', its holder if its code is in memory and cannot resume yet | '',
 --     {per other task: {submitted_at} if it is unfinished | {submitted_at, finished_at, outcome} if it has completed | 0}}
 
 -- @include core/queue/task/prelude
@@ -59,13 +59,14 @@ return each_call(function(given)
     TASK.approval,
     TASK.lost_attempts,
     TASK.cached,
+    TASK.resident,
     TASK.recalled,
     TASK.holder
   )
   if not task.state or is_open(id) then return { 'unknown' } end
   local release
   if token ~= '' then
-    if task.state ~= 'running' or task.token ~= token then return { 'stale' } end
+    if not accepts_token(task, token) then return { 'stale' } end
     if task.wake ~= token then redis.call('HSET', key, TASK.wake, token) end
     declared = declared ~= '' and declared
     if is_pinning == '1' and (declared or has_releases()) then release = lazy.pins.to_holder(id, declared) end
@@ -108,7 +109,7 @@ return each_call(function(given)
     values,
     tonumber(task.lost_attempts) or 0,
     release or '',
-    task.state == 'suspended' and task.cached and not task.recalled and task.holder or '',
+    task.state == 'suspended' and (task.cached or task.resident) and not task.recalled and task.holder or '',
     tasks,
   }
 end)

@@ -20,8 +20,8 @@
 
 return each_call(function(given)
   local id, token, step, result, max, max_calls = unpack(given, 1, 6)
-  local task = HMGET(KEY.task(id), TASK.state, TASK.token)
-  if task.state ~= 'running' or task.token ~= token then return { 'stale' } end
+  local task = HMGET(KEY.task(id), TASK.state, TASK.token, TASK.resident)
+  if not accepts_token(task, token) then return { 'stale' } end
   local results = KEY.once(id)
   local kept = redis.call('HGET', results, step)
   if kept then return { 'kept', kept } end

@@ -13,6 +13,7 @@ import type {
   HandoffAnswered,
   Observed,
   ObservedTask,
+  ResidentAnswer,
   Transfer,
 } from './store.js';
 
@@ -22,6 +23,7 @@ const scripts = {
   forget: loadScript(FOLDER, 'forget'),
   observe: loadScript(FOLDER, 'observe'),
   follow: loadScript(FOLDER, 'follow'),
+  resumeResident: loadScript(FOLDER, 'resume-resident'),
   handOff: loadScript(FOLDER, 'hand-off'),
   answerHandoff: loadScript(FOLDER, 'answer-handoff'),
 };
@@ -68,6 +70,12 @@ export function redisEffects({ execute, batched }: TaskConnection) {
         ...requestFields(approvals ?? []).flat(),
       ];
       return observed(await observe(args));
+    },
+
+    async resumeResident({ id, token = 0, holder, action }) {
+      const reply = await execute(scripts.resumeResident, [id, token, holder, action]);
+      const [outcome, attempt, ready] = reply as [ResidentAnswer['outcome'], number, Reply];
+      return { outcome, attempt, ready: readyTasks(ready) };
     },
 
     async follow({ reader, ids, cursor = '' }) {

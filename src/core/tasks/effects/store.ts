@@ -131,6 +131,27 @@ export type OnceAnswer =
   /** `result` is JSON text. */
   { readonly outcome: 'kept'; readonly result: string } | { readonly outcome: 'none' | 'recorded' | 'full' | 'stale' };
 
+/** A suspended task whose plain handler waits in the memory of `holder`. */
+export interface ResidentTask {
+  readonly id: string;
+  readonly holder: string;
+  /** Not needed for 'drop'. */
+  readonly token?: number;
+  /** end: the handler has ended, and needs no slots. drop: the holder does not have it, so any agent may run it again. */
+  readonly action: 'continue' | 'end' | 'drop';
+}
+
+export interface ResidentAnswer {
+  /**
+   * resumed: the task runs in `attempt`, under the same token. busy: a limit is full, so the holder must ask again within
+   * a second. ended: the task was cancelled or has died. gone: it continues without this handler.
+   */
+  readonly outcome: 'resumed' | 'busy' | 'ended' | 'gone';
+  readonly attempt: number;
+  /** The caller must dispatch these. */
+  readonly ready: readonly ReadyTask[];
+}
+
 /** Keeps what a handler needs across attempts: recorded results, answers and handoffs. */
 export interface EffectStore {
   /** Reads the ends of these tasks, and of those from the reader's earlier calls that have ended since its cursor. */
@@ -140,6 +161,8 @@ export interface EffectStore {
    * yet.
    */
   once(id: string, token: number, key: string, result?: string): Promise<OnceAnswer>;
+  /** Safe to repeat. */
+  resumeResident(task: ResidentTask): Promise<ResidentAnswer>;
   /** Deletes the handler's stored values under these keys, such as '#event:paid'. */
   forget(id: string, keys: readonly string[]): Promise<void>;
   /** Atomically reads the store's time and the answers to a task's handler. */

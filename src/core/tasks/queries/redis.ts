@@ -368,11 +368,13 @@ export function taskQueries(connection: TaskConnection) {
 
     token(id, holder, wanted = 'running', begun) {
       return query('token', async () => {
-        const names = [TASK.state, TASK.holder, TASK.token, TASK.began_with].map((field) => field.stored);
-        const [state, by, token, beganWith] = await redis.hmget(keys.task(id), ...names);
+        const names = [TASK.state, TASK.holder, TASK.token, TASK.began_with, TASK.resident].map((field) => field.stored);
+        const [stored, by, token, beganWith, resident] = await redis.hmget(keys.task(id), ...names);
         // Written by claim.lua as token, attempt and copy. A different token means an earlier attempt.
         const [of, attempt = ''] = (beganWith ?? '').split(' ');
         if (begun !== undefined && of === token && attempt !== '' && Number(attempt) !== begun) return undefined;
+        // The handler of a resident task keeps its token.
+        const state = resident === null ? stored : 'running';
         return state === wanted && by === holder ? Number(token) : undefined;
       });
     },

@@ -2,6 +2,7 @@
 // engine and core/adapter/ get the same object, and use more of it than `Context` shows.
 
 import { markHandled } from '../../../base/async/mark-handled.js';
+import { untilAborted } from '../../../base/async/on-abort.js';
 import type { RetryPolicy } from '../../../base/async/retry.js';
 import { inBackground, reportFailure } from '../../../base/async/service.js';
 import type { Calls, HandlerCalls } from '../../../base/calls.js';
@@ -86,7 +87,7 @@ export interface AttemptDeps extends WaitDeps {
   ) => Client;
 }
 
-type Caching = Pick<Host, 'mayCache' | 'cache' | 'isCached'>;
+type Caching = Pick<Host, 'mayCache' | 'cache' | 'isCached' | 'reside' | 'recall'>;
 
 /** Follows the code of an attempt's steps. */
 export interface RunWatcher {
@@ -283,6 +284,7 @@ export class Attempt implements Context, Host {
       handler: {
         gated: (write) => this.gate.write(write),
         overrun: () => this.#lifetime.overrun,
+        isWorkflow: () => this.#isWorkflow,
         epoch: () => [this.capability, this.message.edited_in, this.#resources.steps?.workflow?.execution.reached],
         refuse: (error) =>
           this.#lifetime.isAborted ? error : this.#lifetime.leave(error, failureOf(error, clock.now())),
@@ -528,6 +530,7 @@ export class Attempt implements Context, Host {
       signal: this.signal,
       isOver: () => this.#lifetime.isAborted || !this.#lifetime.isOpen,
       graph: () => this.calls.graph,
+      waitInMemory: (end) => (this.isResident ? untilAborted(this.reside(end), this.signal) : undefined),
       suspend: (end) => this.suspend({ ...end, keepsLocks: this.#resources.steps?.workflow !== undefined }),
     });
     return this.#resources.budget;
@@ -707,12 +710,30 @@ export class Attempt implements Context, Host {
     return this.caching?.isCached === true;
   }
 
-  /** Cached code continues in this attempt. */
+  get #isWorkflow(): boolean {
+    return this.#offer?.record.tags.includes(WORKFLOW_TAG) === true || this.#resources.steps?.workflow !== undefined;
+  }
+
+  /** A workflow resumes from its history, and a graph from its checkpoint. */
+  get isResident(): boolean {
+    return this.caching !== undefined && !this.#isWorkflow && this.#resources.steps?.skipsReplay !== true;
+  }
+
+  reside(end: Suspension): Promise<void> {
+    return this.caching!.reside(end);
+  }
+
+  recall(): void {
+    this.caching?.recall();
+  }
+
+  /** The code that was in memory continues in this attempt. */
   onResumed({ attempt }: Grant): void {
     this.attempt = attempt;
     this.startedAt = this.#deps.clock.monotonic();
     this.#log = undefined;
     this.#resources.waits?.renewLoan();
+    if (this.isResident) this.#resources.steps?.onResumed();
   }
 
   onCaughtUp(): void {

@@ -33,7 +33,7 @@ const DRAIN_MS = 5 * 60_000;
 const DRAIN_POLL_MS = 20;
 const RELEASE_BATCH_SIZE = 250;
 
-export interface AttemptBudgetDeps extends Pick<BudgetPolicyDeps, 'isResumed' | 'until'> {
+export interface AttemptBudgetDeps extends Pick<BudgetPolicyDeps, 'isResumed' | 'until' | 'waitInMemory'> {
   readonly instance: CoreInstance;
   readonly attempt: BudgetedAttempt;
   /** Depends on the step whose code is calling. */
@@ -99,13 +99,14 @@ export class AttemptBudget {
   #held = 0;
 
   constructor(deps: AttemptBudgetDeps) {
-    const { instance, attempt, lineage, signal, isResumed, until } = deps;
+    const { instance, attempt, lineage, signal, isResumed, until, waitInMemory } = deps;
     this.#deps = deps;
     this.#policy = new BudgetPolicy({
       instance,
       attempt,
       isResumed,
       until,
+      waitInMemory,
       lineage: () => lineage,
       checkRunning: () => this.#checkRunning(),
       retry: (call) => throughOutages(instance, signal, call),

@@ -1,5 +1,5 @@
-// The calls that a handler makes to one method and target, outside steps. A call is recognized by its arguments, so one
-// whose arguments contain the time looks like a new call in every attempt.
+// The calls that a workflow makes to one method and target, outside steps. A call is recognized by its arguments, so one
+// whose arguments contain the time looks like a new call in every replay.
 //
 // Invariant: a new call begins only after this attempt has repeated every call that earlier attempts made in its series.
 

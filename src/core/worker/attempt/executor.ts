@@ -10,6 +10,7 @@ import { encodeResult } from '../../../base/json/encode.js';
 import { type HandlerCall, type Middleware, throughMiddleware } from '../../../base/middleware.js';
 import type { Cancel, Random } from '../../../base/time/clock.js';
 import { admitAttempt, needsAdmission } from '../../policies/before-handler.js';
+import { hasSingleAttempt } from '../../policies/single-attempt.js';
 import { announceStart } from '../../queue/attempt/claim.js';
 import { graceMsOf } from '../../queue/attempt/grace.js';
 import type { AttemptEnd } from '../../queue/attempt/rules/verdict.js';
@@ -27,12 +28,14 @@ import type { Suspension } from '../../workflows/engine/host.js';
 import { isOutage, throughOutages } from '../../workflows/engine/outage.js';
 import { needsDatabase, outageRefusal } from '../../workflows/histories/needs-database.js';
 import type { Offer } from '../capability.js';
+import type { Residents } from '../intake/residents.js';
 import type { Slot } from '../intake/slots.js';
 import type { WorkflowCache } from '../intake/workflow-cache.js';
 import { Attempt, type AttemptDeps } from './attempt.js';
 import { keepLocksUntil } from './keep-locks.js';
 import { type Ending, Lifetime } from './lifetime.js';
 import type { CheckedOffer, OfferedTask } from './offered-task.js';
+import type { Residence } from './residence.js';
 import { Resources } from './resources.js';
 import { awaitSiblings } from './siblings.js';
 import { AttemptWork } from './untrusted.js';
@@ -45,6 +48,7 @@ export interface ExecutorDeps extends AttemptDeps {
   readonly middleware?: readonly Middleware[] | undefined;
   readonly onEnded: (attempt: Attempt, end: Ending) => void;
   readonly cache: WorkflowCache;
+  readonly residents: Residents;
   /** Whether the store may assign the dependents of a settled task to agents with free slots. */
   readonly assigns: () => boolean;
 }
@@ -62,8 +66,10 @@ export interface Executed {
 export interface Runner {
   /** The capabilities of dependents that this agent may run next, if the slot is still free. */
   mayTakeNext(): readonly string[] | undefined;
+  /** The task is suspended, and its code stays in memory. */
+  onSuspended(end: Suspension): void;
   /** Takes a cached attempt out of the agent's tasks, until the returned function is called. */
-  onCached(end: Suspension): () => void;
+  onCached(): () => void;
 }
 
 const NOTHING_RELEASED: SettleAnswer = { outcome: 'settled', ready: [], ended: [], more: false };
@@ -74,15 +80,16 @@ export class Executor {
   isForgotten = false;
   readonly runner: Runner;
   /** Set from the start of a cached suspension until the task resumes here. The attempt is not settled again. */
-  isCached = false;
+  #isCached = false;
   /** The traceparent of the attempt's span, if that is recorded. */
   span: string | undefined;
-  /** Ends the span at a cached suspension, and starts that of the next attempt. */
+  /** Ends the span at a suspension whose code stays in memory, and starts that of the next attempt. */
   cachedSpans: { end(): void; next(): void } | undefined;
   readonly #deps: ExecutorDeps;
   readonly #offered: OfferedTask;
   readonly #lifetime: Lifetime;
   readonly #resources = new Resources();
+  #residence: Residence | undefined;
   #unwatchLocks: Cancel | undefined;
   #isKeepingLocks = false;
   /** The encoded result, if a middleware has seen it. */
@@ -103,10 +110,11 @@ export class Executor {
 
   async call(): Promise<Executed> {
     this.#begin(this.#offered.task.grant);
-    const end = await this.#lifetime.run(new AttemptWork(this.attempt, this.#lifetime), () => this.#perform());
+    let end = await this.#lifetime.run(new AttemptWork(this.attempt, this.#lifetime), () => this.#perform());
+    if (this.#residence?.isWaiting && !(await this.#residence.leave(end === 'abandoned'))) end = 'abandoned';
     this.#close(end);
     const slotFree = this.#cleanUp();
-    if (this.isCached) return { answer: NOTHING_RELEASED, slotFree };
+    if (this.#isCached) return { answer: NOTHING_RELEASED, slotFree };
     const answer = await this.#settle(end);
     if (answer === 'abandoned' || answer.outcome === 'stale') this.#endGrace();
     return { answer, slotFree };
@@ -185,12 +193,13 @@ export class Executor {
     const { attempt } = this;
     const { slot, task, offer } = this.#offered;
     const { suspendCached } = require('./cached-suspension.js') as typeof import('./cached-suspension.js');
-    this.isCached = true;
+    this.#isCached = true;
     this.#lifetime.timeLimit.stop();
     this.#unwatchLocks?.();
     const leave = (): (() => void) => {
       this.cachedSpans?.end();
-      const [toTasks, toSlots] = [this.runner.onCached(end), slot.leave()];
+      this.runner.onSuspended(end);
+      const [toTasks, toSlots] = [this.runner.onCached(), slot.leave()];
       return () => {
         toTasks();
         toSlots();
@@ -199,14 +208,56 @@ export class Executor {
     const settle = () => this.#settle(end, true);
     const grant = await suspendCached({ attempt, cache: this.#deps.cache, bytes, settle, leave });
     if (grant === undefined) return false;
-    this.isCached = false;
-    attempt.onResumed(grant);
-    this.cachedSpans?.next();
-    this.#begin(grant);
+    this.#isCached = false;
+    this.#onResumed(grant);
     const refusal = needsAdmission({ ...task, grant }, offer!.record) ? await this.#admit(offer!, grant) : undefined;
     if (refusal !== undefined) this.#lifetime.stop(Suspended(attempt.id, 'its admission'), refusal);
     attempt.signal.throwIfAborted();
     return true;
+  }
+
+  get isCached(): boolean {
+    return this.#isCached || this.#residence?.isWaiting === true;
+  }
+
+  /** See Host.reside. */
+  reside(end: Suspension): Promise<void> {
+    this.#residence ??= this.#createResidence();
+    return this.#residence.wait(end);
+  }
+
+  recall(): void {
+    this.#residence?.recall();
+  }
+
+  #createResidence(): Residence {
+    // Loaded on first use, since most handlers never wait.
+    const { Residence } = require('./residence.js') as typeof import('./residence.js');
+    const { slot, task, offer } = this.#offered;
+    return new Residence({
+      attempt: this.attempt,
+      lifetime: this.#lifetime,
+      slot,
+      residents: this.#deps.residents,
+      limits: task.grant.limits ?? task.message.limits?.map(String),
+      hasSingleAttempt: hasSingleAttempt(task, offer?.record),
+      suspend: async (end) => {
+        this.#lifetime.timeLimit.stop();
+        this.#unwatchLocks?.();
+        const answer = await this.#settle(end, true);
+        this.cachedSpans?.end();
+        this.runner.onSuspended(end);
+        return answer;
+      },
+      onResumed: (attempt) => this.#onResumed({ ...task.grant, attempt, waitedMs: 0 }),
+    });
+  }
+
+  /** The code that was in memory continues in a new attempt. */
+  #onResumed(grant: Grant): void {
+    this.attempt.onResumed(grant);
+    this.cachedSpans?.next();
+    this.#begin(grant);
   }
 
   /** A manager would otherwise end the overdue attempt. */
@@ -329,7 +380,7 @@ export class Executor {
     this.#resources.unhandled?.close();
     this.#lifetime.close();
     this.#unwatchLocks?.();
-    this.#deps.onEnded(this.attempt, this.isCached ? 'abandoned' : end);
+    this.#deps.onEnded(this.attempt, this.#isCached ? 'abandoned' : end);
   }
 
   #cleanUp(): Executed['slotFree'] {
@@ -347,7 +398,7 @@ export class Executor {
   /** Stores the output that is still buffered, and then the end of the attempt. */
   async #settle(end: Ending, isCached = false): Promise<Executed['answer']> {
     const resources = this.#resources;
-    if (resources.budget !== undefined && !this.#lifetime.isAborted) await resources.budget.releaseAll();
+    if (resources.budget !== undefined && !this.#lifetime.isAborted && !isCached) await resources.budget.releaseAll();
     if (resources.warnings !== undefined && end !== 'abandoned') await resources.warnings;
     if (resources.log !== undefined) await (isCached ? resources.log.flush() : resources.log.end());
     try {

@@ -3,6 +3,7 @@
 
 import { digestOf } from '../../../base/json/digest.js';
 import { CALL } from '../../queue/task/rules/reserved-keys.js';
+import type { Task } from '../../tasks/contract.js';
 import type { EffectStore } from '../../tasks/effects/store.js';
 
 export const recordOf = (...identity: readonly unknown[]): string => CALL + digestOf(identity);
@@ -19,3 +20,7 @@ export async function readFailures<T>(tasks: EffectStore, id: string, record: st
     failures.push(withdrawal === undefined ? (JSON.parse(failure) as T) : null);
   }
 }
+
+/** Changes when an attempt fails or the task is replayed, but not when it waits or is interrupted. */
+export const retryOf = (task: Pick<Task, 'deaths' | 'failed_attempts' | 'rate_limited'> | undefined): string =>
+  `${task?.deaths ?? 0}.${(task?.failed_attempts ?? 0) + (task?.rate_limited ?? 0)}`;

@@ -23,7 +23,7 @@ import { isFinal, MAX_STEP } from '../../tasks/contract.js';
 import type { EffectStore, OnceAnswer } from '../../tasks/effects/store.js';
 import { CallSeries } from './call-series.js';
 import { CaughtFailures, type Fallible, type StoredFailure } from './caught-failures.js';
-import { readFailures, recordOf } from './failure-records.js';
+import { readFailures, recordOf, retryOf } from './failure-records.js';
 
 export interface RecordedCallsDeps {
   readonly id: string;
@@ -41,6 +41,8 @@ export interface RecordedCallsDeps {
     readonly gated: <T>(write: () => Promise<T>) => Promise<T>;
     /** See Lifetime.overrun. */
     readonly overrun: () => Error | undefined;
+    /** A workflow must repeat its calls. A plain handler reads a changing world, so its other calls are new ones. */
+    readonly isWorkflow: () => boolean;
     /** Differs wherever the code is meant to make other calls than before, as after an edit of its input. */
     readonly epoch: () => unknown;
     /** Fails the attempt, without letting the code react. Returns the error. */
@@ -71,6 +73,8 @@ interface Scope {
 /** One call, in all attempts. */
 interface Occurrence {
   readonly record: string;
+  /** For a request of a plain handler: see retryOf(). */
+  readonly retry?: string | undefined;
   readonly series: CallSeries | undefined;
   /** See Scope. */
   readonly of: string | undefined;
@@ -208,11 +212,13 @@ export class RecordedCalls implements Calls {
     const seen = scope.occurrences.getOrInsert(digest, { next: 1, free: [] });
     const number = seen.free.shift() ?? seen.next++;
     const record = `${CALL}${digest}:${number}`;
+    const isSentAgain = spec.isRequest === true && this.#deps.handler?.isWorkflow() === false;
     // The code of a step is the declaration of one effect, and may run again as a whole.
     const isCompared = scope.key === this.#root.key && scope.of === undefined && !spec.mayVary;
     const series = isCompared ? this.#seriesOf(spec) : undefined;
     const fallible = { record, onStored: () => series?.add(record), onRepeated: () => series?.admits(record) };
-    const perform = () => this.#perform({ record, series, of: scope.of }, spec, write);
+    const perform = async () =>
+      this.#perform({ ...(isSentAgain ? await this.#ofRetry(record) : { record }), series, of: scope.of }, spec, write);
     try {
       if (scope.pass !== undefined) return await perform();
       return await this.#repeatable(fallible, this.failures.onEffect(record), perform, scope.of);
@@ -222,6 +228,15 @@ export class RecordedCalls implements Calls {
       seen.free.sort((a, b) => a - b);
       throw error;
     }
+  }
+
+  /** The reply to a request may be the reason why an attempt has failed, so each retry has a record of its own. */
+  async #ofRetry(first: string): Promise<Pick<Occurrence, 'record' | 'retry'>> {
+    const { id, tasks, isFirst } = this.#deps;
+    const retry = retryOf(isFirst ? undefined : await tasks.find(id));
+    const intent = isFirst ? undefined : await this.#record(first);
+    const sentIn = intent?.outcome === 'kept' ? (JSON.parse(intent.result) as Pick<Occurrence, 'retry'>).retry : retry;
+    return { record: (sentIn ?? retry) === retry ? first : `${first}:${retry}`, retry };
   }
 
   /** Whether every run reaches the calling code. A step, a once() or a node may be skipped. */
@@ -290,7 +305,7 @@ export class RecordedCalls implements Calls {
 
   #seriesOf({ name, target }: CallSpec): CallSeries | undefined {
     const { id, tasks, clock, handler } = this.#deps;
-    if (handler === undefined) return undefined;
+    if (!handler?.isWorkflow()) return undefined;
     const prefix = `${CALL}${digestOf([name, target, handler.epoch()])} `;
     const read = async (positions: readonly number[]) => {
       const found = await tasks.observe({ id, keys: positions.map((position) => prefix + position) });
@@ -312,7 +327,7 @@ export class RecordedCalls implements Calls {
     return found.outcome === 'kept' && JSON.parse(found.result) !== this.#deps.token;
   }
 
-  async #perform<T>({ record, series, of }: Occurrence, spec: CallSpec, write: (call: Call) => Promise<T>): Promise<T> {
+  async #perform<T>({ record, retry, series, of }: Occurrence, spec: CallSpec, write: (call: Call) => Promise<T>): Promise<T> {
     const { id, token, tasks, handler } = this.#deps;
     const resultRecord = `${record}:result`;
     const after = this.#deps.reachedStep?.();
@@ -326,7 +341,7 @@ export class RecordedCalls implements Calls {
       originalIntent === undefined
         ? { by: spec.by, key: `${id}/${digestOf([record, token])}` }
         : JSON.parse(originalIntent);
-    const begun = await this.#record(record, { ...intent, after });
+    const begun = await this.#record(record, { ...intent, after, retry });
     if (begun.outcome === 'stale') return this.#afterAttempt(spec, write);
     if (begun.outcome === 'full')
       throw NotSupported(

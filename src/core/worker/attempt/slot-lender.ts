@@ -11,6 +11,8 @@ import { WAIT_NOTE } from '../../tasks/rules/wait-note.js';
 import type { Slot } from '../intake/slots.js';
 import type { LimitLoan } from './limit-loan.js';
 
+/** The default of the agent option `waiting`. */
+export const MAX_WAITING = 10_000;
 /** A wait shorter than this does not lend the slot. */
 const LEND_AFTER_MS = 5;
 /** A wait longer than this is recorded with the task, for `muster task why`. */

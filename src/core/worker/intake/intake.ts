@@ -7,7 +7,9 @@ import { inBackground } from '../../../base/async/service.js';
 import { toClass } from '../../../base/priority.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
+import { resumeResident } from '../../tasks/cached.js';
 import type { ExecutorDeps } from '../attempt/executor.js';
+import { MAX_WAITING } from '../attempt/slot-lender.js';
 import type { Offer } from '../capability.js';
 import { AssignedSource } from './assigned-source.js';
 import { ClaimVerifier } from './claim-verifier.js';
@@ -22,6 +24,7 @@ import { PickSource } from './pick-source.js';
 import { QueueAccess } from './queue-access.js';
 import { QueueSource } from './queue-source.js';
 import { ReleaseWatch } from './release-watch.js';
+import { Residents } from './residents.js';
 import { sourcesOf } from './round-robin.js';
 import { Scheduler } from './scheduler.js';
 import { TaskRunner } from './task-runner.js';
@@ -38,7 +41,7 @@ export interface IntakeOptions {
   readonly reserveP0: number;
   readonly drain: DrainMode;
   readonly ackAfterMs: number | undefined;
-  readonly attempt: Omit<ExecutorDeps, 'onEnded' | 'waiting' | 'lockDemand' | 'cache'>;
+  readonly attempt: Omit<ExecutorDeps, 'onEnded' | 'waiting' | 'lockDemand' | 'cache' | 'residents'>;
   /** Called with the number of occupied slots whenever it changes. */
   readonly onBusy: (busy: number) => void;
 }
@@ -59,6 +62,7 @@ export class Intake {
   readonly #picks: PickSource;
   readonly #verifier: ClaimVerifier;
   readonly #lent: LentSlots;
+  readonly #residents: Residents;
   /** A handler that lends its slot starts the next one, which must not inherit its locks, callbacks or other state. */
   readonly #inOwnContext = AsyncLocalStorage.snapshot();
   #offPicks: Cancel | undefined;
@@ -94,9 +98,12 @@ export class Intake {
     const openCapabilities = new OpenCapabilities({ instance, agentId, release: options.release, offers, scheduler });
     const verifier = new ClaimVerifier(instance);
     this.cache = new WorkflowCache(clock, scheduler, config.MUSTER_WORKFLOW_CACHE);
+    const maxResidents = options.attempt.maxWaiting || MAX_WAITING;
+    this.#residents = new Residents(instance, maxResidents, (names) => openCapabilities.setCrowded(names));
     const attempt: ExecutorDeps = {
       ...options.attempt,
       cache: this.cache,
+      residents: this.#residents,
       onEnded: (ended, end) => {
         openCapabilities.ended(ended, end);
         scheduler.handlerEnded(toClass(ended.priority));
@@ -221,9 +228,18 @@ export class Intake {
     else this.#instance.taskQueues.giveBack(delivery!);
   }
 
-  /** Tasks that have not ended: running, or waiting for other tasks. */
+  /** Tasks that have not ended: running, or waiting in their handlers. */
   get running(): number {
-    return this.#scheduler.slots.busy + this.#scheduler.slots.lent;
+    return this.#scheduler.slots.busy + this.#scheduler.slots.lent + this.#residents.size;
+  }
+
+  /** The store expects this agent to have the code of a suspended task, and to resume it. */
+  recall(id: string): void {
+    const attempt = this.#tasks.running(id)?.attempt;
+    if (attempt !== undefined) attempt.caching?.recall();
+    if (this.cache.recall(id) || attempt !== undefined) return;
+    const instance = this.#instance;
+    inBackground(instance.emitter, 'drop a handler', resumeResident(instance, { id, holder: instance.id, action: 'drop' }));
   }
 
   /** Begins to read the queues. */

@@ -61,6 +61,7 @@ export class OpenCapabilities {
   readonly #states = new Map<string, CapabilityState>();
   /** By task. */
   readonly #probes = new Map<string, readonly Probe[]>();
+  #crowded: ReadonlySet<string> = new Set();
   #unsubscribe: Cancel | undefined;
   #stopped = false;
   /** Workflows and graphs stay in their queues meanwhile. */
@@ -117,6 +118,12 @@ export class OpenCapabilities {
     }
   }
 
+  /** Too many handlers of these capabilities wait in memory. See residents.ts. */
+  setCrowded(capabilities: ReadonlySet<string>): void {
+    this.#crowded = capabilities;
+    if (!this.#stopped) for (const state of this.#states.values()) this.#refresh(state);
+  }
+
   onChange(change: RegistryChange): void {
     if (change.kind !== 'paused' && change.kind !== 'resumed') return;
     const state = this.#states.get(change.capability);
@@ -144,6 +151,7 @@ export class OpenCapabilities {
       state.timer = instance.ports.clock.after(probeIn, () => this.#refresh(state));
     const isBlocked =
       state.paused ||
+      this.#crowded.has(state.offer.name) ||
       (this.#lacksDatabase && needsDatabase(state.offer.record.tags)) ||
       (probeIn !== undefined && (probeIn > 0 || state.candidate !== undefined));
     if (isBlocked === state.isBlocked) return;

@@ -32,6 +32,8 @@ export interface Slot {
    * must have checked that one is free.
    */
   leave(): () => void;
+  /** After leave(): the handler counts as lent again, so that back() waits for a slot. */
+  rejoin(): void;
   /** Call it when the handler has ended. */
   free(): void;
 }
@@ -150,10 +152,13 @@ export class Slots {
         hasLeft = true;
         this.#countLent(-1);
         return () => {
-          hasLeft = false;
-          this.#countLent(1);
+          slot.rejoin();
           regain(current);
         };
+      },
+      rejoin: () => {
+        hasLeft = false;
+        this.#countLent(1);
       },
       free: () => {
         stopWaiting();

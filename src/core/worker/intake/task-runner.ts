@@ -337,9 +337,11 @@ export class TaskRunner {
     const takesNext = mayBypassQueue && this.#deps.instance.config.MUSTER_ASSIGN === 'on';
     const executor: Executor = new Executor(attemptDeps, offered, {
       mayTakeNext: () => (takesNext ? scheduler.dependentsWanted(work.priority) : undefined),
-      onCached(end) {
+      onSuspended(end) {
         openCapabilities.ended(attempt, end);
         work.acknowledge();
+      },
+      onCached() {
         tasks.remove(work);
         return () => tasks.set(work, 'running');
       },
@@ -393,12 +395,11 @@ export class TaskRunner {
       // The handler does not wait for the read, but the span must not end before it.
       return described === undefined ? executor.call() : executor.call().finally(() => described);
     };
-    const series = executor.isWorkflow ? new SpanSeries() : undefined;
-    if (series !== undefined)
-      executor.cachedSpans = {
-        end: () => series.end(),
-        next: () => series.next({ 'muster.task.attempt': attempt.attempt }, enter),
-      };
+    const series = new SpanSeries();
+    executor.cachedSpans = {
+      end: () => series.end(),
+      next: () => series.next({ 'muster.task.attempt': attempt.attempt }, enter),
+    };
     return processSpan(instance.config.MUSTER_PREFIX, traced, { id: attempt.agent, name }, call, series);
   }
 

@@ -71,8 +71,11 @@ export class WorkflowCache {
     }
   }
 
-  recall(id: string): void {
-    this.#remove(id)?.leave(true);
+  /** Returns whether the workflow was cached. */
+  recall(id: string): boolean {
+    const entry = this.#remove(id);
+    entry?.leave(true);
+    return entry !== undefined;
   }
 
   /** Calls `takeSlot` when it is the turn of a recalled workflow. Resolves to false if it is dropped before that. */

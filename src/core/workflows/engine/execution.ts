@@ -56,6 +56,8 @@ export class Execution implements Engine {
   #isWarning = false;
   /** Set while the task is suspended and its code is cached. */
   #cached: { readonly end: Suspension; readonly resumed: Promise<void> } | undefined;
+  /** Resolves when a plain handler continues after its latest suspension. */
+  #residing: Promise<void> | undefined;
   #interruption: { readonly error: unknown } | undefined;
   #aborted: { readonly error: unknown } | undefined;
   #reject: (error: unknown) => void = () => undefined;
@@ -166,6 +168,7 @@ export class Execution implements Engine {
   begin<T>(given: Step<T>): Promise<T> {
     const step = inherited(given, this.#host.id, this.inheritance);
     this.leaveCache();
+    this.#host.recall();
     if (this.#interruption !== undefined && this.#workflow === undefined)
       return this.#steps.disturb(this.#interruption.error);
     if (step.kind === 'step' && step.role !== undefined) this.roles.declare(step.name, step.role.of, step.role.label);
@@ -174,7 +177,7 @@ export class Execution implements Engine {
 
   /** A branch of cached code continues, because it has awaited something that is not a step. */
   leaveCache(): void {
-    if (this.#host.isCached) this.#host.suspend(this.#cached!.end);
+    if (this.#host.isCached && this.#cached !== undefined) this.#host.suspend(this.#cached.end);
   }
 
   expose<T>(promise: Promise<T>, steps: readonly string[]): Promise<T> {
@@ -362,7 +365,7 @@ export class Execution implements Engine {
     if (this.#isOver) return () => undefined;
     const wait = { until: time };
     const resume = async (): Promise<void> => {
-      if (this.#cached !== undefined) await this.#cached.resumed;
+      await (this.#cached?.resumed ?? this.#residing);
       this.#outside.delete(wait);
       await this.#suspender.reclaim();
       if (!this.#isOver) await next();
@@ -405,7 +408,8 @@ export class Execution implements Engine {
   #suspend(given: EarlyEnd): void {
     const hasProgressed = this.progress.times.progressedAt >= this.#ownSince;
     const end = given.kind === 'suspended' ? { ...given, hasProgressed } : given;
-    if (end.kind === 'suspended' && end.cached)
+    if (end.kind === 'suspended' && end.resident) this.#residing = this.#host.reside(end);
+    else if (end.kind === 'suspended' && end.cached)
       this.#cached = { end, resumed: this.#cache(end).catch(this.#interrupt) };
     else this.#endAttempt(end);
   }
@@ -417,6 +421,12 @@ export class Execution implements Engine {
     this.#ownSince = suspendedAt;
     await this.#workflow!.beforeResuming?.();
     this.#cached = undefined;
+    this.onResumed();
+  }
+
+  /** The code has stayed in memory through a suspension, and continues. */
+  onResumed(): void {
+    if (this.#residing !== undefined) this.#ownSince = this.now();
     this.#observer.forgetRequests();
     this.#steps.poke();
     this.#suspender.update();

@@ -4,10 +4,11 @@
 import { errorMessage, propertyOf } from '../../../base/errors/record.js';
 import { FINAL_ADVICE } from '../../queue/attempt/begun-work.js';
 import { FailureIsFinal } from '../histories/errors.js';
+import type { StepEntry } from '../histories/history.js';
 import { abandonTasks, type ThrownCode } from './abandoned.js';
 import type { Host } from './host.js';
 import { tagOfFailure } from './lost-failure.js';
-import { recordedAnswerAdvice } from './recorded-answer.js';
+import { lastAnswer, recordedAnswerAdvice } from './recorded-answer.js';
 import { repeatsOfHandler, repeatsOfWorkflow } from './repeats.js';
 import { defersTask, withoutRetry } from './run-code.js';
 import type { CodeStep } from './step.js';
@@ -23,6 +24,8 @@ export interface ReportedFailures {
   readonly retried: readonly string[];
   /** The steps whose results have caused the error. */
   readonly unusable: readonly string[];
+  /** The code has begun an effect that is no step since it received its last completion. */
+  readonly hasActed?: boolean;
 }
 
 export interface FailedAttempt extends ThrownCode {
@@ -53,6 +56,8 @@ export async function endFailedAttempt(
   names.push(...unusable());
   const asksAgain = names.some((name) => progress.roleOf(name) === 'model');
   const mayBlameAnswer = !asksAgain && propertyOf(error, 'name') !== 'MusterError';
+  const answer = mayBlameAnswer && names.length + causes.length === 0 ? lastAnswer(progress) : undefined;
+  if (answer !== undefined && (await keepsFailing(answer, reported, attempt))) names.push(answer.name);
   const entries = abandonTasks(error, begun, causes, attempt);
   if (names.length > 0) {
     const tag = await tagOfFailure(host, view, error);
@@ -75,4 +80,18 @@ export async function endFailedAttempt(
   // Another attempt would fail in the same way, or multiply the retries of the step.
   if (final === undefined && (retried.length === 0 || defersTask(error))) return error;
   return withoutRetry(error, policyOf(retried[0]));
+}
+
+/** Whether an earlier attempt has failed after this answer too, and the code has done nothing with it. */
+async function keepsFailing(
+  { name, at = 0 }: StepEntry,
+  reported: ReportedFailures | undefined,
+  { host, history, view, asked, order, lastDelivered }: FailedAttempt,
+): Promise<boolean> {
+  const { progress } = history;
+  const hasActed = reported?.hasActed ?? order?.mayHaveReplaced(asked.get(name)?.work, host.id);
+  const isReached = lastDelivered !== undefined && lastDelivered.number >= progress.steps.get(name)!.number;
+  if (hasActed || !isReached || progress.waits.size > 0 || progress.isFinal(name)) return false;
+  const attempts = await view.call(() => host.client.instance.ports.tasks.history(host.id));
+  return attempts.some(({ error, ended_at }) => error?.code !== 'AGENT_LOST' && Date.parse(ended_at) >= at);
 }

@@ -1,5 +1,6 @@
 // Implements context.handOff(): transfers the task to another capability, or requests that and waits for the response.
 
+import { untilAborted } from '../../../base/async/on-abort.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Marked } from '../../policies/untrusted/marked.js';
 import { type Handoff, handoffTerms, readHandoffId } from '../../ports/handoffs/contract.js';
@@ -12,7 +13,7 @@ import type { HandOffOptions } from './step-options.js';
 import { checkExpiry, type Named } from './waits.js';
 
 type Declined = { readonly accepted: false; readonly by?: string; readonly reason?: string };
-/** What the task is suspended for after a request. */
+/** What the task is suspended for after a request. Without `until`, the request is accepted. */
 type Pending = { readonly target: string; readonly until: number | undefined };
 
 export class HandOffs {
@@ -28,16 +29,26 @@ export class HandOffs {
 
   /** Resolves only if the handoff is declined. Otherwise the attempt ends. */
   async handOff(to: string | Named, options: HandOffOptions = { reason: '' }): Promise<Declined> {
-    const release = this.#execution.hold();
-    const caller = this.#host.calls.node ?? this;
-    const calls = this.#calls.getOrInsertComputed(caller, () => new Map());
-    const countCall = (receiver: string): number => calls.set(receiver, (calls.get(receiver) ?? 0) + 1).get(receiver)!;
-    const [now, { rules }] = [this.#execution.now(), this.#execution];
-    const answer = await this.#execution
-      .beforeHandOff((to as Named)?.name ?? to)
-      .then(() => requestHandOff(this.#host, to, options, now, countCall, rules))
-      .finally(release);
-    return 'target' in answer ? this.#execution.suspendFor(answer) : answer;
+    const host = this.#host;
+    const execution = this.#execution;
+    const calls = this.#calls.getOrInsertComputed(host.calls.node ?? this, () => new Map());
+    let count: number | undefined;
+    const countCall = (receiver: string): number => {
+      count ??= calls.set(receiver, (calls.get(receiver) ?? 0) + 1).get(receiver)!;
+      return count!;
+    };
+    const request = async (): Promise<Declined | Pending> => {
+      await execution.beforeHandOff((to as Named)?.name ?? to);
+      for (;;) {
+        const now = execution.now();
+        const answer = await requestHandOff(host, to, options, now, countCall, execution.rules);
+        if (!('target' in answer) || answer.until === undefined || !host.isResident) return answer;
+        await untilAborted(host.reside({ kind: 'suspended', for: [answer.target], afterMs: answer.until - now }), host.signal);
+      }
+    };
+    const release = execution.hold();
+    const answer = await request().finally(release);
+    return 'target' in answer ? execution.suspendFor(answer) : answer;
   }
 }
 

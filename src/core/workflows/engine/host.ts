@@ -118,9 +118,18 @@ export interface Host {
    * must end, as after any suspension. For an HTTP agent, it ends the turn.
    */
   cache(end: Suspension, bytes: number): Promise<boolean>;
+  /** Whether the code is a plain handler that stays in memory through every wait. See worker/attempt/residence.ts. */
+  readonly isResident: boolean;
+  /**
+   * Suspends the task of such a handler. Resolves when the handler continues, which may be before the wait has ended.
+   * Never settles if the attempt ends instead. For an HTTP agent, it ends the request.
+   */
+  reside(end: Suspension): Promise<void>;
+  /** Ends that suspension early. */
+  recall(): void;
   /** Cached code has received the ends of its waits. It has kept its slot until now, in case it continues. */
   onCaughtUp?(): void;
-  /** True until that call resolves. The task store refuses the token meanwhile. */
+  /** True until cache() or reside() resolves. During cache(), the task store refuses the token. */
   readonly isCached: boolean;
   /** Ends the attempt without settling it, because the task has ended or runs elsewhere. */
   abandon(why: Error): void;

@@ -1,16 +1,27 @@
-// Code that throws on a model's answer, such as in JSON.parse(), gets the same answer in every retry and replay, since
-// the answer is a finished step. Only a restore asks the model again.
+// Code that throws on a model's answer, such as in JSON.parse(), would get the same answer in every retry, since the
+// answer is a finished step. The first failure may have another cause, so the answer is kept once.
+//
+// Invariant: an answer on which the code has failed twice is dropped, unless the code has acted on it.
+import type { Numbered, StepEntry } from '../histories/history.js';
 import type { Progress } from '../histories/progress/progress.js';
 
-/** The advice for a task that dies, if its last finished step is a model call. Call it after the repeats are stored. */
-export function recordedAnswerAdvice(id: string, progress: Progress, isWorkflow: boolean): string | undefined {
-  const finished = [...progress.steps.values()].filter(
+/** The last finished step, if it is a model call. */
+export function lastAnswer(progress: Progress): Numbered<StepEntry> | undefined {
+  const last = [...progress.steps.values()].findLast(
     ({ name, error }) => error === undefined && progress.roleOf(name) !== 'bookkeeping',
   );
-  const answer = finished.at(-1);
-  if (answer === undefined || progress.roleOf(answer.name) !== 'model') return undefined;
+  return last !== undefined && progress.roleOf(last.name) === 'model' ? last : undefined;
+}
+
+/** The advice for a task that dies with that answer still recorded. */
+export function recordedAnswerAdvice(id: string, progress: Progress, isWorkflow: boolean): string | undefined {
+  const answer = lastAnswer(progress);
+  if (answer === undefined) return undefined;
+  const before = [...progress.steps.values()].findLast(
+    ({ name, number, error }) => number < answer.number && error === undefined && progress.roleOf(name) !== 'bookkeeping',
+  );
   const remedy = isWorkflow
-    ? `run 'muster workflow restore ${id} ${finished.at(-2)?.number ?? 0}'`
+    ? `run 'muster workflow restore ${id} ${before?.number ?? 0}'`
     : 'submit a new task, which also repeats the finished steps';
-  return `Retries and replays get the recorded answer of '${answer.label ?? answer.name}'. If it causes this error, ask the model again: ${remedy}.`;
+  return `A replay gets the recorded answer of '${answer.label ?? answer.name}'. If it causes this error, ask the model again: ${remedy}.`;
 }

@@ -1,4 +1,4 @@
-// Ends an attempt whose code only waits. The task is then suspended, and holds no slot. Until then, the slot of the
+// Suspends a task whose code only waits. The task then holds no slot. Until then, the slot of the
 // attempt is lent to other tasks.
 
 import { errorRecord } from '../../../base/errors/record.js';
@@ -193,7 +193,7 @@ export class Suspender {
     return {
       kind: 'suspended',
       ...this.#targets(),
-      // The timeline of a workflow shows each task of a group when it ends. A handler runs again only after the last.
+      // The timeline of a workflow shows each task of a group when it ends. A handler continues only after the last.
       any: isWorkflow || groups().size + outside.size > 1,
       keepsLocks: isWorkflow,
       ...((agenda.isLarge || agenda.hasScheduled('approval')) && { requestsOnce: true }),
@@ -201,11 +201,13 @@ export class Suspender {
     };
   }
 
-  #targets(): Pick<Suspension, 'for' | 'cached' | 'changes'> {
+  #targets(): Pick<Suspension, 'for' | 'cached' | 'resident' | 'changes'> {
     const { host, agenda, outside, mayCache } = this.#deps;
     const others = [...outside].flatMap(({ target }) => target ?? []);
     // Only the next attempt can see the end of any other wait than a retry's.
-    if (others.length === 0 && ![...outside].some(({ isReplay }) => isReplay) && mayCache()) {
+    const mayContinue = others.length === 0 && ![...outside].some(({ isReplay }) => isReplay);
+    if (mayContinue && host.isResident) return { for: agenda.targets.all, resident: true };
+    if (mayContinue && mayCache()) {
       const changed = agenda.targets.takeChanges();
       // The store notices the grant of a lock only while the task is suspended, or if the task follows the lock.
       const locks = agenda.unscheduled.flatMap(({ entry }) => (entry.for === 'lock' ? targetOf(entry)! : []));

@@ -18,9 +18,10 @@ export class TaskSteps {
   readonly host: Host;
   /** Set if the task is a workflow. */
   workflow: OpenSteps | undefined;
+  /** The code resumes from its own checkpoint. */
+  skipsReplay = false;
   #open: OpenSteps | undefined;
   #opening: Promise<OpenSteps> | undefined;
-  #skipsReplay = false;
 
   constructor(host: Host) {
     this.host = host;
@@ -37,7 +38,7 @@ export class TaskSteps {
 
   /** See Execution.skipReplay. It does not open the history. */
   skipReplay(): void {
-    this.#skipsReplay = true;
+    this.skipsReplay = true;
     this.#open?.execution.skipReplay();
   }
 
@@ -51,6 +52,11 @@ export class TaskSteps {
   /** Keeps a plain handler from being suspended, until the returned function is called. */
   holdHandler(): (() => void) | undefined {
     return this.workflow === undefined ? this.#open?.execution.hold() : undefined;
+  }
+
+  /** See Execution.onResumed. */
+  onResumed(): void {
+    this.#open?.execution.onResumed();
   }
 
   /** The handler has returned. */
@@ -78,7 +84,7 @@ export class TaskSteps {
 
   #adopt(execution: Execution): OpenSteps {
     const { id, client, message } = this.host;
-    if (this.#skipsReplay) execution.skipReplay();
+    if (this.skipsReplay) execution.skipReplay();
     const steps = new ContextSteps({
       id,
       engine: execution,

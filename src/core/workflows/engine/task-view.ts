@@ -44,7 +44,9 @@ export class TaskView {
     const { tasks, clock } = this.#instance.ports;
     return this.call(async () => {
       const sentAt = clock.monotonic();
-      const seen = await tasks.observe({ id, token, keys, ...more, pins: this.#pin === undefined, agentRelease });
+      // Only code that is replayed after a wait needs the release that has written its history.
+      const pins = this.#pin === undefined && !this.#host.isResident;
+      const seen = await tasks.observe({ id, token, keys, ...more, pins, agentRelease });
       if (seen.outcome !== 'seen') throw lose(this.#host);
       this.wasWoken ||= seen.isWoken;
       // The store read its clock between these two moments.

@@ -11,7 +11,7 @@ import { instance, token } from '../../operations/http-agents.js';
 import { OF_AGENT } from '../../operations/scoping.js';
 import { ok, route } from '../route.js';
 
-const MAX_HELD = 1000;
+const MAX_HELD = 10_000;
 
 const holding = z.array(taskId).max(MAX_HELD);
 const claimRequest = takes(
@@ -24,10 +24,13 @@ const claimRequest = takes(
     }),
     capabilities: z
       .array(name)
-      .min(1)
       .max(256)
       .optional()
       .meta({ description: 'Claim only tasks of these capabilities. Default: all that the agent offers.' }),
+    needed_by: z.array(taskId).max(100).optional().meta({
+      description:
+        'With `capabilities`: suspended tasks. Also claim tasks of the capabilities that must run before these can end.',
+    }),
     max: z.int().min(0).max(100).default(1).meta({
       description:
         'With 0, nothing is claimed, and tasks missing from `holding` are released. Send it when you stop claiming.',
@@ -118,8 +121,8 @@ export const claimTasks = route({
   ],
   async handle({ client, params: { agent_id }, body, principal, signal }) {
     const agents = httpAgentsOf(client.instance);
-    const { wait_seconds, validate_input: validatesInput, ...rest } = body;
-    const request = { ...rest, validatesInput, waitMs: wait_seconds * 1000, bound: allowedCapabilities(principal) };
+    const { wait_seconds, validate_input: validatesInput, needed_by: neededBy, ...rest } = body;
+    const request = { ...rest, validatesInput, neededBy, waitMs: wait_seconds * 1000, bound: allowedCapabilities(principal) };
     const { holder, tasks } = await agents.claim(agent_id, request, signal);
     return { ...ok({ tasks }), onUndelivered: () => agents.giveBack(holder, tasks) };
   },

@@ -154,6 +154,10 @@ const storedReadings = readings.meta({ description: 'The `readings` of earlier t
 
 const stepRole = z.enum(['application', 'model', 'tool', 'bookkeeping']);
 
+export const resident = z.boolean().optional().meta({
+  description: 'True if the code is a plain handler, which the agent keeps in memory while its task is suspended.',
+});
+
 export const turnFields = {
   turn: z.int().min(1).max(1_000_000_000).meta({
     description: 'Increases with every request of this attempt. It ends all earlier turns.',
@@ -187,6 +191,7 @@ export const turnFields = {
   cache: z.boolean().optional().meta({
     description: "With the mode 'suspend': true if the agent can keep the code of this workflow in memory.",
   }),
+  resident,
   stopping: stopping.optional(),
   timed: z.boolean().optional().meta({ description: 'True: completions have `elapsed_seconds`.' }),
   strict: z.boolean().optional().meta({
@@ -257,6 +262,9 @@ export const turnFields = {
           description: 'The steps whose errors it has thrown, and the sleeps of a handler that start again in a retry.',
         }),
         retried: names.meta({ description: 'The causes that have a retry policy.' }),
+        has_acted: z.boolean().optional().meta({
+          description: 'True if the code has begun an effect that is no step since it received its last completion.',
+        }),
       }),
     ])
     .optional()
@@ -287,13 +295,18 @@ const completion = z.strictObject({
 });
 export type Completion = z.output<typeof completion>;
 
+const kept = z.literal(true).optional().meta({
+  description:
+    'With `ended`, after `resident`: keep the handler waiting instead, and list the task in `cached` of your heartbeats.',
+});
 const ended = z.enum(['suspended', 'handed_back', 'failed']).optional().meta({
   description: 'The attempt has ended in this way. Stop the code, and report nothing more.',
 });
-export type Ended = { readonly ended: NonNullable<z.output<typeof ended>>; readonly cached_bytes?: number };
+export type Ended = { readonly ended: NonNullable<z.output<typeof ended>>; readonly cached_bytes?: number; readonly resident?: true };
 
 export const turnResponse = z.strictObject({
   ended,
+  resident: kept,
   cached_bytes: z.int().optional().meta({
     description:
       'With `ended`, after `cache`: keep the code instead, and list the task in `cached` of your heartbeats. The size of its history in memory.',
@@ -336,13 +349,24 @@ export type TurnResponse = z.output<typeof turnResponse>;
 
 export const resumeFields = {
   drop: z.boolean().default(false).meta({ description: 'True if the agent has stopped the code instead.' }),
+  resident,
+  has_ended: z.boolean().optional().meta({
+    description: 'With `resident`: the handler has returned or thrown, so it needs no slots of its limits.',
+  }),
 };
 
 export const resumeResponse = z.strictObject({
   attempt: z.int().optional().meta({
     description: 'The number of the attempt in which the code continues, with the same token. Absent: stop the code.',
   }),
+  outcome: z.enum(['resumed', 'busy', 'ended', 'gone']).optional().meta({
+    description:
+      'With `resident`. busy: a limit is full, so keep the handler and ask again within a second. ended: the task was cancelled or has died. gone: it continues elsewhere.',
+  }),
 });
+
+export type ResumeRequest = z.output<z.ZodObject<typeof resumeFields>>;
+export type ResumeResponse = z.output<typeof resumeResponse>;
 
 export const undoFields = {
   workflow: z.string().min(1).max(200).meta({ description: "The value of `$undo` in the task's parameters." }),
@@ -427,6 +451,7 @@ export const onceFields = {
     })
     .optional()
     .meta({ description: 'Records a failure of the effect, before the handler begins another effect or waits.' }),
+  resident,
   is_alone: z.boolean().default(true).meta({
     description: 'False while other effects are running. A spent budget then does not suspend the task.',
   }),
@@ -435,6 +460,7 @@ export type OnceRequest = z.output<z.ZodObject<typeof onceFields>>;
 
 export const onceResponse = z.strictObject({
   ended,
+  resident: kept,
   output: json.optional().meta({ description: 'The recorded result.' }),
   idempotency_key: z.string().optional().meta({ description: 'Set if no result is recorded: run the effect.' }),
   failures: z.array(json).optional().meta({
@@ -446,6 +472,7 @@ export type OnceResponse = z.output<typeof onceResponse>;
 
 export const handOffResponse = z.strictObject({
   ended,
+  resident: kept,
   by: z.string().optional().meta({ description: 'The agent that declined. Absent if the request expired.' }),
   reason: z.string().optional(),
 });

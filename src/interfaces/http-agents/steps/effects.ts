@@ -20,6 +20,7 @@ class NotRecorded extends Error {}
 export async function once(from: HostRequest, request: OnceRequest): Promise<OnceResponse> {
   const { key, output, is_alone: isAlone } = request;
   const host = await RemoteHost.open(from);
+  host.isResident = request.resident === true;
   if (request.is_reading) return handlerReading(host, request);
   const { tasks } = host.client.instance.ports;
   // An SDK agent could not read these errors, so it has other records.
@@ -43,7 +44,7 @@ export async function once(from: HostRequest, request: OnceRequest): Promise<Onc
     const stop = await (isAlone ? host.budget?.beforeWork() : host.budget?.obstacleToWork());
     if (stop instanceof Error) throw stop;
     return host.serve(async () => {
-      if (stop !== undefined && stop !== 'ask') throw host.suspend(stop);
+      if (stop !== undefined && stop !== 'ask') throw host.suspend(host.forWait(stop));
       const failures = host.attempt === 1 ? [] : await readFailures<Json>(tasks, host.id, record);
       return { idempotency_key: error.message, ...(failures.length > 0 && { failures }) };
     });
@@ -58,9 +59,10 @@ export async function handOff(
   from: HostRequest,
   to: string,
   options: HandOffOptions,
-  call: number,
+  { call, resident }: { readonly call: number; readonly resident?: boolean | undefined },
 ): Promise<HandOffResponse> {
   const host = await RemoteHost.open(from);
+  host.isResident = resident === true;
   return host.serve(async () => {
     const last = (await host.client.handoffs.list(host.id)).at(-1);
     // The process that recorded this handoff was lost before it could end the attempt.
@@ -70,6 +72,7 @@ export async function handOff(
     const answer = await requestHandOff(host, to, options, now, () => call);
     if (!('target' in answer)) return { by: answer.by, reason: answer.reason };
     const { target, until } = answer;
-    throw host.suspend({ kind: 'suspended', for: [target], ...(until !== undefined && { afterMs: until - now }) });
+    const end = { kind: 'suspended', for: [target] } as const;
+    throw host.suspend(until === undefined ? end : host.forWait({ ...end, afterMs: until - now }));
   });
 }

@@ -65,6 +65,7 @@ export class RemoteHost implements Host {
   readonly isCached = false;
   /** Whether the agent has offered to keep the code through a suspension. */
   canCache = false;
+  isResident = false;
   turn: number | undefined;
   runner: Host['runner'];
   stop: Stop | undefined;
@@ -171,6 +172,11 @@ export class RemoteHost implements Host {
     this.#stopping.abort();
   }
 
+  /** The suspension for a wait, after which the agent repeats its request. */
+  forWait(end: Suspension): Suspension {
+    return this.isResident ? { ...end, resident: true, keepsLocks: true } : end;
+  }
+
   suspend(end: EarlyEnd): Error {
     const why = Suspended(this.id, awaitedBy(end));
     if (this.onSuspend === undefined) this.#stop(end, why);
@@ -187,6 +193,14 @@ export class RemoteHost implements Host {
     this.#cachedBytes = bytes;
     return false;
   }
+
+  /** The agent keeps the handler, and the engine of this request ends. */
+  reside(end: Suspension): Promise<void> {
+    this.suspend(this.forWait(end));
+    return new Promise(() => undefined);
+  }
+
+  recall(): void {}
 
   readUntrusted(read: Untrusted): Promise<void> {
     // Also for a task that has a mark: an earlier request may have stored it, and failed before it asked the guard.
@@ -245,6 +259,7 @@ export class RemoteHost implements Host {
 
   async #settle(end: AttemptEnd): Promise<Ended> {
     await this.#settleAttempt(end);
+    if (end.kind === 'suspended' && end.resident) return { ended: end.kind, resident: true };
     const isCached = end.kind === 'suspended' && end.cached === true;
     return { ended: end.kind as Ended['ended'], ...(isCached && { cached_bytes: this.#cachedBytes }) };
   }

@@ -1,20 +1,29 @@
-// Resumes or drops a workflow whose code an HTTP agent has kept through a suspension.
+// Resumes or drops a task whose code an HTTP agent has kept through a suspension.
 
 import { passesAdmission } from '../../../app/manager/on-behalf/claimed-task.js';
 import { isHttpInstanceOf } from '../../../base/instances.js';
 import { announceStart } from '../../../core/queue/attempt/claim.js';
 import { LeaseLost, TaskNotFound } from '../../../core/queue/task/errors.js';
-import { resumeCached } from '../../../core/tasks/cached.js';
+import { resumeCached, resumeResident } from '../../../core/tasks/cached.js';
 import { httpAgentsOf } from '../agents.js';
+import type { ResumeRequest, ResumeResponse } from './contract.js';
 import type { HostRequest } from './host.js';
 
-/** A repeated call hands the task back. Rejects with LEASE_LOST or TASK_NOT_FOUND. */
-export async function resume({ client, attempt }: HostRequest, drops: boolean): Promise<{ attempt?: number }> {
+/** A repeated call hands a workflow back. Rejects with LEASE_LOST or TASK_NOT_FOUND. */
+export async function resume({ client, attempt }: HostRequest, request: ResumeRequest): Promise<ResumeResponse> {
   const { instance } = client;
   const { agent, task: id, token } = attempt;
   const holder = attempt.instance ?? (await lastHolder(client, id));
   if (!isHttpInstanceOf(holder, agent)) throw LeaseLost(id);
-  const grant = await resumeCached(instance, { id, token, holder, drops });
+  if (request.resident === true) {
+    const action = request.drop ? 'drop' : request.has_ended ? 'end' : 'continue';
+    const { outcome, attempt: number } = await resumeResident(instance, { id, token, holder, action });
+    if (outcome !== 'resumed') return { outcome };
+    const { task, message } = await httpAgentsOf(instance).running(attempt);
+    announceStart(instance.emitter, { id, attempt: number, waitedMs: 0 }, message, agent, task.root ?? task.run);
+    return { outcome, attempt: number };
+  }
+  const grant = await resumeCached(instance, { id, token, holder, drops: request.drop });
   if (grant === undefined) return {};
   const { task, message } = await httpAgentsOf(instance).running(attempt);
   const root = task.root ?? task.run;

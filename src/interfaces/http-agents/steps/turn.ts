@@ -76,6 +76,7 @@ function serveTurn(
   host.setStopping(request.stopping);
   if (request.reports_interrupted) host.runner = { target: host.holder, attempt: host.token };
   if (request.mode === 'suspend') host.stopLingering();
+  host.isResident = request.resident === true && request.versions === undefined;
   host.canCache = request.mode === 'suspend' && request.cache === true && request.stopping === undefined;
   const { versions, received, end, strict, fit, patches } = request;
   const isFirst = open.size === 0 && [received, end, fit, patches].every((field) => field === undefined);
@@ -353,6 +354,7 @@ class Turn {
       causes: end.causes,
       retried: end.retried,
       unusable: results,
+      hasActed: end.has_acted === true,
     });
     return { error: stepError(this.#tickets?.isUsed ? withoutDeadlockRetry(error) : error) };
   }
@@ -449,6 +451,7 @@ class Turn {
   #suspend(end: EarlyEnd | undefined): void {
     this.#host.onSuspend = undefined;
     if (end === undefined) return;
-    throw this.#host.suspend(end.kind === 'suspended' ? { ...end, keepsLocks: this.#tickets !== undefined } : end);
+    if (end.kind !== 'suspended' || end.resident) throw this.#host.suspend(end);
+    throw this.#host.suspend({ ...end, keepsLocks: this.#tickets !== undefined });
   }
 }

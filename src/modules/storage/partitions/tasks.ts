@@ -77,6 +77,7 @@ const BY_ITS_ID = [
   'redrive',
   'repin',
   'resumeCached',
+  'resumeResident',
 ] as const;
 type Routed = (typeof BY_ID)[number] | (typeof BY_ITS_ID)[number];
 

@@ -74,6 +74,7 @@ function changes(tasks: TaskStore, recovery: Coordinator): Partial<TaskStore> {
   return {
     claim: (request) => recovery.open(request.id).then(() => tasks.claim(request)),
     resumeCached: (task) => recovery.open(task.id).then(() => tasks.resumeCached(task)),
+    resumeResident: (task) => recovery.open(task.id).then(() => tasks.resumeResident(task)),
     // Tasks are assigned to advertised slots without a claim.
     setOpenings: (...args) => recovery.controlsRestored().then(() => tasks.setOpenings(...args)),
     settle: (how) =>

@@ -38,6 +38,8 @@ export interface BudgetPolicyDeps {
   readonly retry?: <T>(call: () => Promise<T>) => Promise<T>;
   /** Lets the other running steps of the attempt finish before it is suspended. */
   readonly drain?: () => Promise<void>;
+  /** Suspends the task, and resolves when the same code continues. undefined: the code must end instead. */
+  readonly waitInMemory?: ((end: Suspension) => Promise<void> | undefined) | undefined;
   /** The task has had earlier attempts, which may have left reservations. */
   readonly isResumed?: boolean;
   /** For a request, which cannot be suspended: when it will have ended, in Unix ms. */
@@ -200,7 +202,9 @@ export class BudgetPolicy {
       const suspension = await this.#call(() => awaitAnswer(instance, attempt, budget, wanted));
       if (suspension === undefined) continue;
       await this.#call(() => recordStop(instance, attempt));
-      return suspension;
+      const resumed = this.#deps.waitInMemory?.(suspension);
+      if (resumed === undefined) return suspension;
+      await resumed;
     }
   }
 

@@ -107,7 +107,7 @@ function decide(end: AttemptEnd, about: SettleContext): Verdict {
         do: 'suspend',
         ...wait,
         ...(hasRequested && { hasRequested }),
-        ...(wait.cached && { attempt: about.attempt }),
+        ...((wait.cached || wait.resident) && { attempt: about.attempt }),
       };
     }
     case 'handed_back':

@@ -60,12 +60,13 @@ local function cancel(given)
   record_decision(decision)
   -- The queue of a backlog may stay paused or stuck for longer than the record is kept.
   if backlog_states ~= '' and (state == 'ready' or task.queued_for) then mark_spare(id, task) end
-  local is_stopping = state == 'running' and lazy.grace.begin(id, task)
+  local has_handler = state == 'running' or task.resident ~= nil
+  local is_stopping = has_handler and lazy.grace.begin(id, task)
   local marked = with_descendants == '1' and { cancel_descendants(id, task, requester) } or {}
   local ready, ended, parents = {}, {}, {}
   end_task(id, ends_as, reason, nil, err, parents, task, nil, is_stopping)
   local holder = ''
-  if state == 'running' then
+  if has_handler then
     holder = task.holder
     notify(holder, '{"kind":"cancel","id":"' .. id .. '","reason":"' .. reason .. '"}')
   end

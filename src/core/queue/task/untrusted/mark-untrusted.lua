@@ -7,7 +7,7 @@
 -- @lazy untrusted
 
 local id, token, mark = unpack(ARGV, 4, 6)
-local task = HMGET(KEY.task(id), TASK.state, TASK.token)
-if task.state ~= 'running' or task.token ~= token then return 0 end
+local task = HMGET(KEY.task(id), TASK.state, TASK.token, TASK.resident)
+if not accepts_token(task, token) then return 0 end
 lazy.untrusted.set(id, mark)
 return 1
