@@ -9,7 +9,7 @@ import { policyOf } from '../queue/attempt/rules/verdict.js';
 import { beganAtLevel02 } from '../queue/task/rules/level.js';
 import { toolErrorLine } from '../queue/task/rules/tool-errors.js';
 import type { Context } from '../worker/attempt/context.js';
-import { BEFORE_SUBMIT, type OwnSubtaskOptions } from '../workflows/engine/context-steps.js';
+import { BEFORE_SUBMIT, OF_LIBRARY, type OwnSubtaskOptions } from '../workflows/engine/context-steps.js';
 import type { Execution } from '../workflows/engine/execution.js';
 import type { LibraryRules } from '../workflows/engine/library-rules.js';
 import { runWithRetries } from '../workflows/engine/run-code.js';
@@ -146,6 +146,8 @@ export const decisionIn = (entry: StepEntry): Decision => decisionStep(entry.nam
 const subtaskOptions = ({ step, beforeSubmit }: TaskOptions): OwnSubtaskOptions =>
   beforeSubmit === undefined ? { step } : { step, [BEFORE_SUBMIT]: beforeSubmit };
 
+const ofLibrary = <Options extends object>(options: Options | undefined) => ({ ...options!, [OF_LIBRARY]: true });
+
 /** The signature of flow.task() and context.subtask() for a capability that has only a name. */
 type Submit = (name: string, capability: Named, input: unknown, options: OwnSubtaskOptions) => Promise<unknown>;
 
@@ -252,9 +254,9 @@ export function stepsOf(target: Flow | Context, carry: Carry = (_, act) => act):
     code: (name, act) => effect(name, act, BOOKKEEPING),
     effect,
     recall: async (name) => beginExposed(await open(), () => pastStep(ended(name)!)),
-    decision: (name, options) => context.decision(ofTool(name), options),
+    decision: (name, options) => context.decision(ofTool(name), ofLibrary(options)),
     task: (name, capability, input, options) =>
-      (context.subtask as Submit)(ofTool(name), capability, input, subtaskOptions(options)),
+      (context.subtask as Submit)(ofTool(name), capability, input, ofLibrary(subtaskOptions(options))),
   };
 }
 

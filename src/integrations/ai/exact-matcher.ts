@@ -76,7 +76,9 @@ export class ExactMatcher {
     const isSample = (keyed === undefined || count(`${keyed} ${digests.all}`) > 0) && !request.tools?.length;
     const first = this.#latest.get(own);
     const mayHaveTwins = steps.beganAtLevel02 && key === undefined;
-    if (isSecond && !isSample && !mayHaveTwins && !this.#hasFailed(first)) return this.#refuse(first, key);
+    // A workflow repeats its calls in their order, which then tells the conversations apart.
+    const isNumbered = this.#records.isDeterministic;
+    if (isSecond && !isSample && !isNumbered && !mayHaveTwins && !this.#hasFailed(first)) return this.#refuse(first, key);
     const identity = digestOf([steps.capability, series.prefix, conversationId(prompt)]);
     const call = { series, request, prompt, identity, key };
     const resumed = this.#resume(call);

@@ -76,6 +76,7 @@ class Attempt:
         self.task = task
         """The task, as the claim returned it."""
         self.id: str = task["id"]
+        self.is_rerun_without_failure: bool = task.get("is_resumed", False)
         self.token: int = task["token"]
         self.untrusted: Mark | None = task.get("untrusted")
         self.instance = session.instance

@@ -20,6 +20,7 @@ from ._loop import unordered_branch
 from ._options import TaskOptions
 from ._outcomes import refused_result
 from ._recent import RecentOutcome, outcomes_of, read_outcomes
+from ._repetitions import fitted, repeated_key
 from ._schema import schema_of
 from ._step_code import Code, before_effect, call_scope, idempotency_key, not_supported, reader
 from ._steps import Json, Steps
@@ -27,6 +28,8 @@ from ._time import Duration, seconds
 from ._turns import is_refusal
 from ._waits import MAX_CONCURRENCY, Decision, optional_seconds, run_tasks, task_command
 from .errors import InvalidInput, MusterError, UnrecordableResult, WaitTimeout
+
+_MAX_KEY, _MAX_ONCE_KEY = 100, 128
 
 
 @dataclass(frozen=True)
@@ -38,9 +41,9 @@ class Declined:
 
 
 class Durable:
-    """A wait of more than about a second suspends the task, and the handler then runs again from its start.
+    """A wait of more than about a second suspends the task. The handler stays in memory, and frees its slot.
 
-    Each call has a key of up to 100 characters. A later run gets the recorded result of that key.
+    Each call has a key. If the handler runs again after a failure, it gets the recorded result of that key.
     """
 
     _steps: Steps
@@ -58,9 +61,28 @@ class Durable:
     async def once[T](self, key: str, function: Callable[..., T], /, *args: Any) -> T: ...
     async def once(self, key: str, function: Callable[..., Any], /, *args: Any) -> Any:
         """Calls `function(*args)` and records its result, so that later attempts skip the call."""
-        return await self._once(Code(key, function, args))
+        return await self._once(Code(_fitted_effect(key), function, args))
 
     async def _once(self, code: Code) -> Any:
+        """One run uses a key for one effect. It may call again to try after a failure, or to join the function."""
+        used, name = self._steps.used_keys, (call_scope.get(), "once", code.name)
+        earlier = used.get(name) if before_effect.get() is None else None
+        if earlier not in (None, "running") and not (earlier != "ran" and self._may_share()):
+            raise repeated_key("once", code.name)
+        used.setdefault(name, "requested")
+        try:
+            result = await self._effect(code, lambda: used.update({name: "running"}))
+        except BaseException:
+            used.pop(name, None)
+            raise
+        used[name] = "ran" if used.get(name) in ("running", "ran") else "recorded"
+        return result
+
+    def _may_share(self) -> bool:
+        """Release 0.7 gave equal calls one result. A handler that it has left waiting resumes without a failure."""
+        return self._steps.attempt.is_rerun_without_failure
+
+    async def _effect(self, code: Code, on_run: Callable[[], None]) -> Any:
         steps, key = self._steps, code.name
         timers = steps.timers
         if not isinstance(timers, EffectTimers):
@@ -76,6 +98,7 @@ class Durable:
                         steps.failures.repeat(code, found.get("failures", ()))
                     await steps.admitted(f"#once:{key}")
                     await timers.expire_overdue()
+                    on_run()
                     try:
                         output = await code.run(steps.attempt, found["idempotency_key"], "once")
                     except UnrecordableResult as error:
@@ -106,36 +129,36 @@ class Durable:
     ) -> Any:
         """Submits a task, and returns its result as the type `returns`. Raises TaskFailed or TaskCancelled."""
         read = reader(returns, key)
-        command = task_command(f"#task:{_checked(key)}", key, capability, input, options)
-        self._use("subtask", key, (capability, command["task"].get("parameters")))
+        key = _checked(key)
+        command = task_command(f"#task:{key}", key, capability, input, options)
+        command["name"] = self._use("#task:", "subtask", key, (capability, command["task"].get("parameters")))
         return self._steps.watch(command["name"], read(self._steps.output_of(await self._steps.begin(command))))
 
     async def subtasks(
         self, key: str, capability: str, inputs: Iterable[object], *, returns: Any = Any, **options: Unpack[TaskOptions]
     ) -> list[Any]:
         """Like subtask(), for many inputs concurrently. Returns their results in order."""
-        name = f"#tasks:{_checked(key)}"
-        commands = [task_command(f"{name}/{i}", f"{key} {i + 1}", capability, x, options) for i, x in enumerate(inputs)]
-        self._use("subtasks", key, (capability, [each["task"].get("parameters") for each in commands]))
+        key = _checked(key)
+        commands = [task_command("", f"{key} {i + 1}", capability, x, options) for i, x in enumerate(inputs)]
+        name = self._use("#tasks:", "subtasks", key, (capability, [each["task"].get("parameters") for each in commands]))
+        commands = [{**command, "name": f"{name}/{i}"} for i, command in enumerate(commands)]
         return await run_tasks(self._steps, commands, name, returns, MAX_CONCURRENCY)
 
     async def sleep(self, key: str, until: Duration | datetime) -> None:
         """Waits for a duration or until a time, at most 366 days."""
-        self._use("sleep", _checked(key), until, adds_up=not isinstance(until, datetime) and seconds(until) > 0)
-        await _waits.sleep(self._steps, f"#sleep:{key}", until)
+        await _waits.sleep(self._steps, self._use("#sleep:", "sleep", _checked(key)), until)
 
-    def _use(self, method: str, key: str, args: object, *, adds_up: bool = False) -> None:
-        """Raises if the first result of this key would replace other work. `adds_up`: equal calls count too."""
+    def _use(self, prefix: str, method: str, key: str, args: object = None) -> str:
+        """The name of this call's own step. The retry of a handler may loop over other data, so `args` must not vary."""
+        steps, scope = self._steps, call_scope.get()
         # A node of a graph may run again with the same keys.
         if before_effect.get() is not None:
-            return
-        used, name = self._steps.used_keys, (call_scope.get(), method, key)
-        if name in used and (adds_up or used[name] != args):
-            raise InvalidInput(
-                f"This run has already used the key '{key}' of context.{method}(). "
-                f'Next: give each call its own key, such as context.{method}(f"{key} {{i}}", ...).'
-            )
-        used[name] = args
+            return prefix + key
+        if steps.used_keys.setdefault((scope, method, key), args) != args and steps.versions is None:
+            raise repeated_key(method, key)
+        name = prefix + steps.repetitions[scope, method].next(key, _MAX_KEY)
+        is_shared = method != "sleep" and self._may_share() and steps.is_behind and not steps.has_recorded(name)
+        return prefix + key if is_shared else name
 
     async def approve(
         self,
@@ -147,17 +170,22 @@ class Durable:
         returns: Any = None,
     ) -> Decision:
         """Waits for a person to decide. With `returns`, the approver must provide data of that type."""
-        name = f"#approval 1:{_checked(key)}"
-        before = self._steps.begun.get(name)
-        if before is not None and (before.command.get("question"), before.command.get("risk")) != (question, risk):
-            raise InvalidInput(f"Approval '{key}' has asked another question. Next: give each question its own key.")
-        return await _waits.approve(self._steps, name, key, question, risk, timeout, returns)
+        steps, key = self._steps, _checked(key)
+        used, asked = steps.used_keys, (call_scope.get(), "question", key)
+        name = self._use("#approval 1:", "approve", key, (question, risk))
+        if name not in steps.begun and steps.versions is None and used.get(asked) == "open or granted":
+            raise repeated_key("approve", key)
+        if before_effect.get() is None:
+            used[asked] = "open or granted"
+        decision = await _waits.approve(steps, name, name.removeprefix("#approval 1:"), question, risk, timeout, returns)
+        if not decision:
+            used.pop(asked, None)
+        return decision
 
     async def ask_caller(self, key: str, question: str, *, timeout: Duration | None = None, returns: Any = Any) -> Any:
         """Asks the A2A caller that started this task, and returns the answer. Raises WaitTimeout."""
         asked = present(text=question, schema=None if returns is Any else schema_of(returns).json)
-        name = f"caller:{_checked(key)}"
-        self._use("ask_caller", key, question)
+        name = self._use("caller:", "ask_caller", _checked(key), question)
         command = present(kind="event", name=name, question=asked, expires_seconds=optional_seconds(timeout))
         completion = await self._steps.begin(command)
         if completion.keys().isdisjoint({"output", "error"}):
@@ -237,9 +265,13 @@ def _count(counts: Counter[object], *what: object) -> int:
 
 
 def _checked(key: str) -> str:
-    if not (isinstance(key, str) and 1 <= len(key) <= 100):
-        raise InvalidInput(f"The key of a step must be a string of 1 to 100 characters, but is {key!r}.")
-    return key
+    if not (isinstance(key, str) and key):
+        raise InvalidInput(f"The key of a step must be a string that is not empty, but is {key!r}.")
+    return fitted(key, _MAX_KEY)
+
+
+def _fitted_effect(key: str) -> str:
+    return fitted(key, _MAX_ONCE_KEY) if isinstance(key, str) else key
 
 
 def _waiting[**P, T](
@@ -275,7 +307,7 @@ class SyncDurable:
     def once[T](self, key: str, function: Callable[..., T], /, *args: Any) -> T:
         """See Context.once(). The function runs in the calling thread."""
         jobs = Jobs()
-        result: T = self._until_ended(self._durable._once(Code(key, function, args, thread=jobs)), jobs)
+        result: T = self._until_ended(self._durable._once(Code(_fitted_effect(key), function, args, thread=jobs)), jobs)
         return result
 
     @contextmanager

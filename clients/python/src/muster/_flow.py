@@ -9,7 +9,9 @@ from . import _waits
 from ._attempt import Attempt
 from ._context import Context
 from ._json import present
+from ._loop import unordered_branch
 from ._options import Retry, TaskOptions
+from ._repetitions import Repetitions
 from ._signature import Signature
 from ._step_code import Code, idempotency_key, reader
 from ._steps import Json, Steps
@@ -39,6 +41,7 @@ class Flow:
         self.lock = self.context.lock
         """Holds a lock during an `async with` block, even while the workflow is suspended. See Context.lock()."""
         self._names: set[str] = set()
+        self._repetitions = Repetitions()
         self._receives: dict[str, tuple[int, Literal["waiting", "cancelled", "ended"]]] = {}
         steps.attempt.operations.watch(self, "flow")
 
@@ -81,8 +84,9 @@ class Flow:
         """
         if not callable(function):
             raise TypeError(f"Step '{name}' needs a function. Next: write flow.step(name, function, *args).")
+        name = self._numbered(name)
         code = Code(name, function, args, optional_seconds(timeout))
-        command = present(kind="step", name=self._unique(name), retry=retry and retry.to_json())
+        command = present(kind="step", name=name, retry=retry and retry.to_json())
         completion = await self._steps.begin(command, code, undo_of(name, undo, code.read))
         return self._steps.watch(name, code.read(self._steps.output_of(completion)))
 
@@ -137,7 +141,8 @@ class Flow:
     ) -> Any:
         """Submits a task, and returns its result as the type `returns`. Raises StepFailed."""
         read = reader(returns, name)
-        command = task_command(self._unique(name), name, capability, input, options)
+        name = self._numbered(name)
+        command = task_command(name, name, capability, input, options)
         completion = await self._steps.begin(command, None, undo_of(name, undo, read))
         return self._steps.watch(name, read(self._steps.output_of(completion)))
 
@@ -152,13 +157,13 @@ class Flow:
         **options: Unpack[TaskOptions],
     ) -> list[Any]:
         """Runs a task for each input, as the steps '<name> 1', '<name> 2' and so on. Returns the results in order."""
-        named = ((self._unique(f"{name} {number}"), input) for number, input in enumerate(inputs, 1))
+        named = ((self._numbered(f"{name} {number}"), input) for number, input in enumerate(inputs, 1))
         commands = (task_command(each, each, capability, input, options) for each, input in named)
         return await run_tasks(self._steps, commands, name, returns, concurrency)
 
     async def sleep(self, name: str, until: Duration | datetime) -> None:
         """Waits for a duration or until a time, at most 366 days."""
-        await _waits.sleep(self._steps, self._unique(name), until)
+        await _waits.sleep(self._steps, self._numbered(name), until)
 
     async def wait_for(self, name: str, *, timeout: Duration | None = None, returns: Any = Any) -> Any:
         """Waits for the event with this name, and returns its data. Raises WaitTimeout."""
@@ -198,7 +203,8 @@ class Flow:
         returns: Any = None,
     ) -> Decision:
         """Waits for a person to decide. With `returns`, the approver must provide data of that type."""
-        return await _waits.approve(self._steps, self._unique(name), name, question, risk, timeout, returns)
+        name = self._numbered(name)
+        return await _waits.approve(self._steps, name, name, question, risk, timeout, returns)
 
     async def vote(
         self,
@@ -212,12 +218,12 @@ class Flow:
         """Opens a vote, and returns it once it has ended. A number as `quorum` is the fraction that must vote yes."""
         rule = {"quorum": quorum} if isinstance(quorum, str) else {"quorum": "threshold", "threshold": quorum}
         vote = {"question": question, "voters": list(voters), "timeout_ms": milliseconds(timeout), **rule}
-        command = {"kind": "vote", "name": self._unique(name), "vote": vote}
+        command = {"kind": "vote", "name": self._numbered(name), "vote": vote}
         return dict(self._steps.output_of(await self._steps.begin(command)))
 
     async def update(self, name: str, /, **fields: object) -> dict[str, Any]:
         """Sets fields of the state that clients and the dashboard can read. Returns the new state."""
-        command = {"kind": "update", "name": self._unique(name), "state": snapshot(fields, name)}
+        command = {"kind": "update", "name": self._numbered(name), "state": snapshot(fields, name)}
         return dict(self._steps.output_of(await self._steps.begin(command)))
 
     def patched(self, name: str) -> bool:
@@ -241,9 +247,14 @@ class Flow:
             raise WaitTimeout(f"The wait for '{completion['name']}' has expired.", retryable=False)
         return self._steps.output_of(completion)
 
+    def _numbered(self, name: str) -> str:
+        own = self._repetitions.next(name, _MAX_NAME) if isinstance(name, str) else name
+        self._steps.require_order(f"begin the step '{name}'", unordered_branch.get())
+        return self._unique(own)
+
     def _unique(self, name: str) -> str:
         if _checked(name) in self._names or name in self._steps.begun:
-            raise InvalidInput(f"Two steps are named '{name}'. Next: in a loop, add a number to the name.")
+            raise InvalidInput(f"Two steps are named '{name}'. Next: to receive several messages, use flow.receive().")
         self._names.add(name)
         return name
 

@@ -26,6 +26,7 @@ from ._loop import ObservedTask, Observer, observer, pause
 from ._open_work import WAITS, OpenWork
 from ._outcomes import instead_of, outcome_of
 from ._readings import HandlerReadings, Readings
+from ._repetitions import Repetitions
 from ._step_code import Code, Placeholder, idempotency_key, not_supported, running_step
 from ._step_errors import causes_of, rebuilt_error
 from ._step_state import Step
@@ -88,7 +89,8 @@ class Steps:
         self.effects: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         """Concurrent calls of once() with one key run it once. Keys that begin with '#' order other calls."""
         self.used_keys: dict[object, object] = {}
-        """The arguments of the context's waits, by scope, method and key."""
+        """The arguments of the context's waits and the states of its effects, by scope, method and key."""
+        self.repetitions: defaultdict[object, Repetitions] = defaultdict(Repetitions)
         self.failures = CaughtFailures(attempt)
         self.libraries: dict[type, Any] = {}
         """What integrations keep for this attempt, by its class."""
@@ -237,6 +239,15 @@ class Steps:
     def expects(self, name: str) -> bool:
         """Whether the replay has yet to deliver the end of this step."""
         return any(completion["name"] == name for completion in self._expected)
+
+    @property
+    def is_behind(self) -> bool:
+        """Whether the history has steps that the code has not reached."""
+        return bool(self._expected or self._expected_waits)
+
+    def has_recorded(self, name: str) -> bool:
+        """Whether the code has yet to reach this step, or the first of this group."""
+        return any(each in self._expected_waits or self.expects(each) for each in (name, f"{name}/0"))
 
     def output_of(self, completion: Mapping[str, Any]) -> Any:
         """Raises the error of a step that has failed."""

@@ -8,6 +8,7 @@ import { discardUnfinished } from '../../../core/data/output/discard.js';
 import { byOrder } from '../../../core/data/output/segments.js';
 import { admitAttempt, markOfClaimed } from '../../../core/policies/before-handler.js';
 import type { ClaimedTask } from '../../../core/queue/attempt/claimed.js';
+import { hasEverFailed } from '../../../core/worker/attempt/failure-records.js';
 import { graceMsOf } from '../../../core/queue/attempt/grace.js';
 import type { AttemptEnd } from '../../../core/queue/attempt/rules/verdict.js';
 import { failureOf, unstarted } from '../../../core/queue/attempt/settle.js';
@@ -44,6 +45,7 @@ export interface HttpTask {
   readonly trace_extras?: TraceExtras | undefined;
   readonly root?: string;
   readonly parent?: string;
+  readonly is_resumed?: true;
   readonly grace_seconds?: number | undefined;
   readonly step?: string;
   readonly tenant?: string | undefined;
@@ -117,9 +119,11 @@ export async function deliverable(
   const { ports, values } = instance;
   if (!(await passesAdmission(instance, holder, claimed))) return undefined;
   const passages = await resumeStream(instance, claimed);
+  const stored = grant.attempt > 1 && grant.failedAttempts === 0 ? await ports.tasks.find(grant.id) : undefined;
+  const isResumed = stored?.suspensions !== undefined && !hasEverFailed(stored);
   try {
     const loaded = message.parameters_blob === undefined ? message : await withInputLoaded(values, grant.id, message);
-    const task = toHttpTask({ ...claimed, message: loaded });
+    const task = { ...toHttpTask({ ...claimed, message: loaded }), ...(isResumed && { is_resumed: true as const }) };
     check?.(task.capability, task.parameters);
     return passages === undefined ? task : { ...task, passages };
   } catch (error) {

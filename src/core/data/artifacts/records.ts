@@ -2,7 +2,7 @@
 // They are therefore fenced by the attempt's token, and deleted with the task. The latest record of a name counts.
 import { NotSupported } from '../../../base/errors/errors.js';
 import { LeaseLost, TaskNotFound } from '../../queue/task/errors.js';
-import { ARTIFACT, MAX_EFFECTS } from '../../queue/task/rules/reserved-keys.js';
+import { ARTIFACT, MAX_CALLS } from '../../queue/task/rules/reserved-keys.js';
 import type { EffectStore } from '../../tasks/effects/store.js';
 import type { Artifact } from './contract.js';
 
@@ -47,7 +47,7 @@ async function atNumber(tasks: EffectStore, id: string, token: number, number: n
   if (answer.outcome === 'stale') throw LeaseLost(id);
   if (answer.outcome === 'full')
     throw NotSupported(
-      `Task '${id}' has reached its limit of ${MAX_EFFECTS} artifacts and once() keys, so the artifact was not stored`,
+      `Task '${id}' has reached its limit of ${MAX_CALLS} artifacts and once() keys, so the artifact was not stored`,
       'Put several files into one archive, or divide the work among several tasks',
     );
   return answer.outcome === 'kept' ? answer.result : undefined;

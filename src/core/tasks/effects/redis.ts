@@ -3,7 +3,7 @@
 import { jsonForLua, loadScript, type Reply } from '../../../base/redis/script.js';
 import { readyTasks } from '../../queue/task/answers.js';
 import type { TaskConnection } from '../../queue/task/connection.js';
-import { MAX_CALL_RECORDS, MAX_EFFECTS } from '../../queue/task/rules/reserved-keys.js';
+import { MAX_CALL_RECORDS, MAX_CALLS } from '../../queue/task/rules/reserved-keys.js';
 import { requestFields, requestList } from '../rules/approvals.js';
 import { loggedEnds } from './rules/end-log.js';
 import type {
@@ -43,7 +43,7 @@ export function redisEffects({ execute, batched }: TaskConnection) {
 
   return {
     async once(id, token, key, result) {
-      const args = [id, token, key, result ?? '', MAX_EFFECTS, MAX_CALL_RECORDS];
+      const args = [id, token, key, result ?? '', MAX_CALLS, MAX_CALL_RECORDS];
       const [outcome, kept] = (await once(args)) as [string, string];
       if (outcome === 'kept') return { outcome, result: kept };
       return { outcome: outcome as 'none' | 'recorded' | 'full' | 'stale' };

@@ -35,6 +35,7 @@ import { toolErrorLine } from '../../queue/task/rules/tool-errors.js';
 import type { Grant } from '../../queue/task/store-types.js';
 import { acquiredBy, isStricter, readBy, type Untrusted, untrustedFrom } from '../../queue/task/untrusted/contract.js';
 import type { TaskMessage } from '../../tasks/contract.js';
+import { fitted, MAX_ONCE_KEY, repeatedKey } from '../../workflows/engine/repetitions.js';
 import type { EarlyEnd, Host, Stop, Suspension, WorkGuard } from '../../workflows/engine/host.js';
 import { throughOutages } from '../../workflows/engine/outage.js';
 import { snapshotOf } from '../../workflows/engine/snapshot.js';
@@ -49,7 +50,9 @@ import type { AttemptBudget } from './budget.js';
 import type { AttemptChunks } from './chunks.js';
 import type { Context, Log } from './context.js';
 import { dependenciesOf } from './dependencies.js';
+import { EffectKeys } from './effect-keys.js';
 import { Effects } from './effects.js';
+import { hasEverFailed } from './failure-records.js';
 import { AttemptGate } from './gate.js';
 import { askToContinue } from './hold.js';
 import type { Lifetime } from './lifetime.js';
@@ -68,6 +71,8 @@ import { AttemptWaits, type WaitDeps } from './waits.js';
 
 /** The maximum timeout of a task. */
 const MAX_MS = 7 * 86_400_000;
+
+const effectKey = (key: string): string => (typeof key === 'string' ? fitted(key, MAX_ONCE_KEY) : key);
 
 export interface AttemptDeps extends WaitDeps {
   readonly instance: string;
@@ -130,6 +135,7 @@ export class Attempt implements Context, Host {
   #client: Client | undefined;
   #log: Log | undefined;
   #gate: AttemptGate | undefined;
+  #effectKeys: EffectKeys | undefined;
   #watchers: Set<RunWatcher> | undefined;
   #untrusted: Untrusted | undefined;
   #isFailureCountReset = false;
@@ -472,7 +478,7 @@ export class Attempt implements Context, Host {
   ): Promise<Stored<T>> => {
     refuseOptions('context.once', surplus);
     const group = () => (promise as OperationPromise<Stored<T>>).group;
-    const promise: Promise<Stored<T>> = this.watch('context.once', key, this.#once(key, act, group));
+    const promise: Promise<Stored<T>> = this.watch('context.once', key, this.#once(effectKey(key), act, group));
     return promise;
   };
 
@@ -497,15 +503,36 @@ export class Attempt implements Context, Host {
     // A library has swallowed the error that fails this attempt, and returned an incomplete result.
     if (this.#resources.steps?.aborted !== undefined)
       return markHandled(Promise.reject(this.#resources.steps.aborted.error));
+    const pass = this.calls.node ?? this.calls.pass ?? this;
+    this.#effectKeys ??= new EffectKeys();
+    const earlier = this.#effectKeys.conflict(pass, key);
+    if (earlier === undefined) return this.#effect(pass, key, group, run);
+    const refusal = repeatedKey('once', key);
+    if (earlier.hasRun || this.#task.grant.attempt === 1) return Promise.reject(refusal);
+    // Release 0.7 gave both calls one result. A handler that it has left waiting resumes without a failure.
+    return this.#deps.tasks
+      .find(this.id)
+      .then((task) => (hasEverFailed(task) ? Promise.reject(refusal) : this.#effect(pass, key, group, run)));
+  }
+
+  #effect<T>(
+    pass: object,
+    key: string,
+    group: () => object | undefined,
+    run: (key: string, idempotencyKey: string, step?: string) => Promise<T>,
+  ): Promise<Stored<T>> {
     const guard = this.workGuard;
     const repeatable = this.calls.onEffect(key, group);
-    const guarded = async (idempotencyKey: string): Promise<T> => {
-      if (guard !== undefined) await guard.beforeWork();
-      return repeatable(() => run(key, idempotencyKey, guard === undefined ? key : undefined));
-    };
-    const start = () => this.effects.once(key, guarded, this.files);
     const work = this.order.begin(this.#deps.clock.monotonic());
-    const effect = guard === undefined ? start() : guard.around(start);
+    const effect = this.#effectKeys!.follow(pass, key, (onRun) => {
+      const guarded = async (idempotencyKey: string): Promise<T> => {
+        onRun();
+        if (guard !== undefined) await guard.beforeWork();
+        return repeatable(() => run(key, idempotencyKey, guard === undefined ? key : undefined));
+      };
+      const start = () => this.effects.once(key, guarded, this.files);
+      return guard === undefined ? start() : guard.around(start);
+    });
     const receive = (): void => this.order.receive(work);
     effect.then(receive, receive);
     return this.gate.result(effect);

@@ -10,7 +10,7 @@ import type { Clock } from '../../../base/time/clock.js';
 import type { Values } from '../../data/values/values.js';
 import type { Emitter } from '../../emitter.js';
 import { LeaseLost } from '../../queue/task/errors.js';
-import { MAX_EFFECTS } from '../../queue/task/rules/reserved-keys.js';
+import { MAX_CALLS } from '../../queue/task/rules/reserved-keys.js';
 import type { EffectStore, OnceAnswer } from '../../tasks/effects/store.js';
 import { decodeValue, encodeValue, type Stored } from '../../workflows/engine/values.js';
 import type { SavedFiles } from '../../workflows/histories/saved-files.js';
@@ -19,7 +19,6 @@ import { awaitSiblings } from './siblings.js';
 
 /** The maximum size of one result in the task store, as JSON. A larger one goes to the blob store. */
 const MAX_BYTES = 64 * 1024;
-const MAX_KEY = 128;
 
 export interface EffectsDeps {
   readonly id: string;
@@ -91,8 +90,7 @@ export class Effects {
     act: (idempotencyKey: string) => T | Promise<T>,
     workspace?: Workspace,
   ): Promise<Stored<T>> {
-    if (typeof key !== 'string' || key === '' || key.length > MAX_KEY)
-      throw InvalidInput('The key of once()', `it is not a string of 1 to ${MAX_KEY} characters`);
+    if (typeof key !== 'string' || key === '') throw InvalidInput('The key of once()', 'it is not a string, or is empty');
     const { id } = this.#deps;
     if (this.#isClosed && !enclosing.getStore()?.some((each) => each.startsWith(`${id}/`))) throw LeaseLost(id);
     const before = await this.#callStore(key);
@@ -176,7 +174,7 @@ export class Effects {
   }
 }
 
-const TOO_MANY_EFFECTS_HINT = `Use at most ${MAX_EFFECTS} keys per task, and group related effects under one key`;
+const TOO_MANY_EFFECTS_HINT = `Use at most ${MAX_CALLS} keys per task, and group related effects under one key`;
 
 /** Precedes the JSON of a result with values that JSON cannot represent. No other result begins with a space. */
 const TYPED = ' ';

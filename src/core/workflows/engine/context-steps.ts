@@ -1,5 +1,6 @@
 // The steps of `context`: subtasks, results, votes, sleeps and approvals. Their names in the history begin with '#', so
-// they never collide with those of `flow`. A key may be used again for an equal task or question, which is then the same step.
+// they never collide with those of `flow`. A repeated key is numbered (repetitions.ts). A plain handler may loop over
+// other data in its retry, so there a repetition is refused if the number could then stand for other work.
 
 import { hash } from 'node:crypto';
 import { InvalidInput } from '../../../base/errors/errors.js';
@@ -14,8 +15,10 @@ import type { TaskMessage, TaskOutcome } from '../../tasks/contract.js';
 import { failureOfOutcome, outcomeOf } from '../../tasks/read-result.js';
 import type { Context } from '../../worker/attempt/context.js';
 import type { RecentOutcome } from '../../worker/outcomes/contract.js';
+import type { EncodedValue } from '../histories/history.js';
 import { askCallerStep, withoutCaller } from './ask-caller.js';
 import { failedWith } from './failures.js';
+import { fitted, MAX_ONCE_KEY, Repetitions, repeatedKey } from './repetitions.js';
 import { snapshotOf } from './snapshot.js';
 import { type ApprovalStep, beginExposed, type Engine, type StepEnd, type TaskStep } from './step.js';
 import type {
@@ -50,7 +53,22 @@ export interface ContextStepsDeps {
   readonly scopedKey?: (key: string) => string;
   /** The execution of the step or node whose code is calling. Another execution uses the same keys. */
   readonly pass?: () => object | undefined;
+  /** True for a plain handler, whose calls may differ in every run. */
+  readonly mayVary?: () => boolean;
 }
+
+/** What one execution of some code has done with its keys. */
+interface Uses {
+  readonly repetitions: Map<string, Repetitions>;
+  /** The digest of the first call's arguments. */
+  readonly digests: Map<string, string>;
+  /** The questions that have been asked. true: the last such request was denied, or has expired. */
+  readonly questions: Map<string, boolean>;
+  /** By key of once(): the keys of its calls that have failed, and have not been tried again. */
+  readonly failedKeys: Map<string, string[]>;
+}
+
+const MAX_KEY = 100;
 
 export class ContextSteps {
   readonly #deps: ContextStepsDeps;
@@ -60,8 +78,8 @@ export class ContextSteps {
   readonly #requests = new Map<string, { readonly asked: string[]; isOpen: boolean }>();
   /** By key of once(): how often it has failed. */
   readonly #failedEffects = new Map<string, number>();
-  /** By pass, method and key: the digest of the arguments. */
-  readonly #used = new WeakMap<object, Map<string, string>>();
+  /** By pass, and then by method and key. */
+  readonly #uses = new WeakMap<object, Uses>();
   #outcomeReads = 0;
 
   constructor(deps: ContextStepsDeps) {
@@ -70,9 +88,10 @@ export class ContextSteps {
 
   subtask(key: string, capability: string | Named, input: unknown, options?: SubtaskOptions): Promise<unknown> {
     return beginExposed(this.#deps.engine, () => {
-      const step = this.#subtask(`#task:${this.#key(key)}`, capability, input, withStep(options, key));
-      this.#use('subtask', key, [namedBy(capability).name, input]);
-      return step;
+      const given = this.#key(key);
+      const args = [namedBy(capability).name, input];
+      const own = isOfLibrary(options) ? given : this.#use('subtask', given, `#task:${given}`, args);
+      return this.#subtask(`#task:${own}`, capability, input, withStep(options, fitted(key, MAX_KEY)));
     });
   }
 
@@ -85,10 +104,11 @@ export class ContextSteps {
     checkInputs(inputs);
     const { engine } = this.#deps;
     const group = {};
+    const given = this.#key(key);
+    const own = this.#use('subtasks', given, `#tasks:${given}/0`, [namedBy(capability).name, inputs]);
     const steps = inputs.map((input, i) =>
-      this.#subtask(`#tasks:${this.#key(key)}/${i}`, capability, input, withStep(options, key, i + 1)),
+      this.#subtask(`#tasks:${own}/${i}`, capability, input, withStep(options, fitted(key, MAX_KEY), i + 1)),
     );
-    this.#use('subtasks', key, [namedBy(capability).name, inputs]);
     const results = Promise.all(steps.map((step) => engine.begin({ ...step, group })));
     return engine.expose(
       results,
@@ -142,44 +162,75 @@ export class ContextSteps {
   sleep(key: string, time: number | Date): Promise<void> {
     const { engine, client } = this.#deps;
     return beginExposed(engine, () => {
-      const step = sleepStep(`#sleep:${this.#key(key)}`, key, time, client.instance.ports.clock.now());
-      this.#use('sleep', key, time, typeof time === 'number' && time > 0);
-      return step;
+      const own = this.#use('sleep', this.#key(key));
+      return sleepStep(`#sleep:${own}`, key, time, client.instance.ports.clock.now());
     });
   }
 
   approval(key: string, options?: ApprovalStepOptions): Promise<boolean> {
-    return beginExposed(this.#deps.engine, () => this.#request(approvalStep('', this.#key(key), options)));
+    return beginExposed(this.#deps.engine, () => this.#question(approvalStep('', this.#key(key), options), options));
   }
 
   decision<Data>(key: string, options?: DecisionOptions<Data>): Promise<Decision<Data>> {
-    return beginExposed(this.#deps.engine, () => this.#request(decisionStep('', this.#key(key), options)));
+    return beginExposed(this.#deps.engine, () => this.#question(decisionStep('', this.#key(key), options), options));
   }
 
   askCaller<Answer>(key: string, question: string, options?: AskCallerOptions<Answer>): Promise<Answer | undefined> {
     const { engine, message = {} } = this.#deps;
     return beginExposed(engine, () => {
-      this.#use('askCaller', this.#key(key), question);
+      const given = this.#key(key);
+      const own = this.#use('askCaller', given, undefined, question);
       return {
         // Without '#', so that an operator can send the event in the caller's place.
-        ...askCallerStep(shortKey(`caller:${this.#key(key)}`), question, options),
+        ...askCallerStep(shortKey(`caller:${own}`), question, options),
         refusal: () => withoutCaller(message),
       };
     });
   }
 
-  /** Throws if the result of an earlier call with this key would replace other work. `addsUp`: even equal calls are. */
-  #use(method: string, key: string, args: unknown, addsUp = false): void {
-    const pass = this.#deps.pass?.() ?? this;
-    const used = this.#used.getOrInsertComputed(pass, () => new Map());
+  get #ownUses(): Uses {
+    return this.#uses.getOrInsertComputed(this.#deps.pass?.() ?? this, () => ({
+      repetitions: new Map(),
+      digests: new Map(),
+      questions: new Map(),
+      failedKeys: new Map(),
+    }));
+  }
+
+  /** Returns the key of this call's own step. `first`: the name of the first call's step. */
+  #use(method: string, key: string, first?: string, args?: unknown): string {
+    const { repetitions, digests } = this.#ownUses;
     const digest = digestOfArguments(args);
-    const before = used.get(`${method} ${key}`);
-    if (before !== undefined && (addsUp || before !== digest))
-      throw InvalidInput(
-        `The key '${key}' of context.${method}()`,
-        `this run has used it already. Give each call its own key, such as context.${method}(\`${key} \${i}\`, ...)`,
-      );
-    used.set(`${method} ${key}`, digest);
+    const isEqual = digests.getOrInsert(`${method} ${key}`, digest) === digest;
+    if (!isEqual && this.#deps.mayVary?.()) throw repeatedKey(method, key);
+    const own = repetitions.getOrInsertComputed(method, () => new Repetitions()).next(key, MAX_KEY);
+    return isEqual && first !== undefined && this.#isShared(first) ? key : own;
+  }
+
+  /** Whether the step was recorded by release 0.7 or earlier, in which the equal calls under a key shared it. */
+  #isShared(name: string): boolean {
+    const { steps, waits } = this.#deps.engine.progress;
+    const entry = steps.get(name) ?? waits.get(name);
+    return entry !== undefined && entry.single !== true;
+  }
+
+  /** An equal question under the same key is asked again under a numbered key, so that it needs its own answer. */
+  #question<T>(step: ApprovalStep<T>, options: unknown): ApprovalStep<T> {
+    const { key } = step;
+    const { questions, repetitions } = this.#ownUses;
+    const question = `${key} ${canonical(step.asked)}`;
+    const wasDenied = questions.get(question);
+    const number = (this.#requests.get(key)?.asked.indexOf(canonical(step.asked)) ?? 0) + 1;
+    const isRepeated = wasDenied !== undefined && !isOfLibrary(options) && !this.#isShared(`#approval ${number}:${key}`);
+    if (isRepeated && !wasDenied && this.#deps.mayVary?.()) throw repeatedKey('approval', key);
+    const keys = repetitions.getOrInsertComputed('approval', () => new Repetitions());
+    const own = isRepeated || !keys.has(key) ? keys.next(key, MAX_KEY) : key;
+    questions.set(question, false);
+    const read: typeof step.read = (entry) => {
+      questions.set(question, entry.output !== true && entry.decision?.outcome !== 'approved');
+      return step.read(entry);
+    };
+    return this.#request({ ...step, key: own, read });
   }
 
   /** Another question or risk under the same key is another step. */
@@ -203,19 +254,38 @@ export class ContextSteps {
 
   /** once() in a workflow: `effect` is its result among the effects of the task, which is kept even after a restore. */
   once<T>(given: string, effect: (key: string) => Promise<T>): Promise<Stored<T>> {
-    const key = this.#deps.scopedKey?.(given) ?? given;
-    const failed = this.#failedEffects.get(key) ?? 0;
-    const name = `#once ${failed + 1}:${key}`;
+    const key = this.#effectKey(this.#deps.scopedKey?.(given) ?? given);
+    const failed = this.#failedEffects.get(key.own) ?? 0;
+    const name = `#once ${failed + 1}:${key.own}`;
     const { engine } = this.#deps;
     const result = engine.begin({
       kind: 'step',
       name,
-      act: () => effect(key),
+      act: () => effect(key.own),
       read: (entry) => decodeValue(entry) as Stored<T>,
     });
-    // The code may call it again after a failure, which is then another step.
-    result.catch(() => this.#failedEffects.set(key, failed + 1));
+    result.catch(() => {
+      // The code may call it again after a failure, which is then another step for the same effect.
+      this.#failedEffects.set(key.own, failed + 1);
+      key.release();
+    });
     return engine.expose(result, [name]);
+  }
+
+  /** A value that all callers share: that of the first one. */
+  shared(key: string, value: () => Promise<string>): Promise<string> {
+    const read = (entry: EncodedValue): string => decodeValue(entry) as string;
+    return beginExposed(this.#deps.engine, () => ({ kind: 'step', name: `#once 1:${key}`, act: value, read }));
+  }
+
+  /** The key of this call's effect. After release(), the next call gets it again. */
+  #effectKey(key: string): { readonly own: string; readonly release: () => void } {
+    const { repetitions, failedKeys } = this.#ownUses;
+    const free = failedKeys.getOrInsert(key, []);
+    const isShared = this.#isShared(`#once 1:${key}`);
+    const keys = repetitions.getOrInsertComputed('once', () => new Repetitions());
+    const own = isShared ? key : (free.shift() ?? keys.next(key, MAX_ONCE_KEY));
+    return { own, release: () => void (free.includes(own) || free.push(own)) };
   }
 
   /** recentOutcomes() in the code of a workflow. Each call is another step. */
@@ -229,10 +299,17 @@ export class ContextSteps {
   }
 
   #key(key: string): string {
-    checkedKey(key);
-    return this.#deps.scopedKey?.(key) ?? key;
+    const checked = checkedKey(key);
+    return this.#deps.scopedKey?.(checked) ?? checked;
   }
 }
+
+/** Whether the entries of this step state that no other call shares it. See StepEntry.single. */
+export const hasCallersKey = (name: string): boolean => /^#(tasks?:|approval |once )/.test(name);
+
+/** An option for Muster's own libraries, which choose unique keys, and may ask for the same step again. */
+export const OF_LIBRARY = Symbol('ofLibrary');
+const isOfLibrary = (options: unknown): boolean => Object(options)[OF_LIBRARY] === true;
 
 function digestOfArguments(args: unknown): string {
   try {
@@ -264,14 +341,17 @@ export function withStep<Options extends SubtaskOptions>(
 
 /** An option of a subtask for Muster's own libraries: a function that gets the id of the task before it is submitted. */
 export const BEFORE_SUBMIT = Symbol('beforeSubmit');
-export type OwnSubtaskOptions = SubtaskOptions & { readonly [BEFORE_SUBMIT]?: (id: string) => Promise<void> };
+export type OwnSubtaskOptions = SubtaskOptions & {
+  readonly [BEFORE_SUBMIT]?: (id: string) => Promise<void>;
+  readonly [OF_LIBRARY]?: boolean;
+};
 
 /** Submits the task of a step under the given idempotency key. */
 export function submission(
   client: EngineClient,
   named: Named,
   input: unknown,
-  { [BEFORE_SUBMIT]: beforeSubmit, ...options }: OwnSubtaskOptions,
+  { [BEFORE_SUBMIT]: beforeSubmit, [OF_LIBRARY]: _, ...options }: OwnSubtaskOptions,
 ): (key: string) => Promise<unknown> {
   // The code may change the input before the step is registered.
   const [given, how] = snapshotOf([input, options]) as [unknown, SubtaskOptions];
@@ -291,8 +371,8 @@ export function checkInputs(inputs: readonly unknown[]): void {
 }
 
 export function checkedKey(key: string): string {
-  if (typeof key === 'string' && key !== '' && key.length <= 100) return key;
-  throw InvalidInput('The key of a step', 'it is not a string of 1 to 100 characters');
+  if (typeof key === 'string' && key !== '') return fitted(key, MAX_KEY);
+  throw InvalidInput('The key of a step', 'it is not a string, or is empty');
 }
 
 /** A capability name and an agent id together may exceed the maximum length of a key. */

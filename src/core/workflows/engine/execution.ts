@@ -4,7 +4,7 @@
 import { onAbort } from '../../../base/async/on-abort.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import { MIN_CACHED_ENTRIES } from '../../tasks/cached.js';
-import type { NodeEntry, Numbered, StepEntry } from '../histories/history.js';
+import type { Entry, NodeEntry, Numbered, StepEntry, WaitEntry } from '../histories/history.js';
 import { encodeNote } from '../histories/notes.js';
 import type { Progress, Replayed } from '../histories/progress/progress.js';
 import type { Reading } from '../histories/reading.js';
@@ -12,7 +12,7 @@ import { versionFields } from '../histories/rules.js';
 import type { Change } from '../histories/store.js';
 import { Agenda, type DormantWaits } from './agenda.js';
 import { CodeChanges } from './changes/code-changes.js';
-import { shortKey } from './context-steps.js';
+import { hasCallersKey, shortKey } from './context-steps.js';
 import type { ReportedFailures } from './failed-attempt.js';
 import { FollowedTasks } from './followed-tasks.js';
 import { type History, lose } from './history.js';
@@ -145,10 +145,7 @@ export class Execution implements Engine {
       },
       onRefreshed: () => this.#onRefreshed(),
       fields: () => this.#fields(),
-      marked: (entry) =>
-        this.roles.marked(
-          entry.kind === 'wait' && this.#steps.isNested(entry.step) ? { ...entry, nested: true } : entry,
-        ),
+      marked: (entry) => this.roles.marked(this.#withFacts(entry)),
     };
     this.#offs.push(
       instance.outcomes.onNotice(host.id, this.#steps.poke),
@@ -385,6 +382,19 @@ export class Execution implements Engine {
     // The cancellation notification may be late or lost.
     if (ended !== undefined && ended.as !== 'completed') lose(this.#host);
     this.#steps.onRefreshed();
+  }
+
+  #withFacts(entry: Entry): Entry {
+    if (entry.kind === 'step' || entry.kind === 'task' || entry.kind === 'approval')
+      return this.#withSingle(entry, entry.name);
+    if (entry.kind !== 'wait') return entry;
+    return this.#withSingle(this.#steps.isNested(entry.step) ? { ...entry, nested: true } : entry, entry.step);
+  }
+
+  /** A wait that an earlier release has begun stays shared when it ends. */
+  #withSingle<E extends StepEntry | WaitEntry>(entry: E, name: string): E {
+    const wait = this.progress.waits.get(name);
+    return hasCallersKey(name) && (wait === undefined || wait.single) ? { ...entry, single: true } : entry;
   }
 
   #fields(): NonNullable<Change['set']> {

@@ -91,6 +91,7 @@ export class TaskSteps {
       client,
       message,
       scopedKey: (key) => execution.scopedKey(key),
+      mayVary: () => this.workflow === undefined,
       pass: () => this.host.calls.node ?? this.host.calls.pass,
     });
     this.#open = { execution, steps, handOffs: new HandOffs(this.host, execution) };

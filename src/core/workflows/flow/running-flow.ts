@@ -10,12 +10,12 @@ import { checkOptions } from '../../../base/validation/options.js';
 import { refuseOptions } from '../../../base/validation/surplus.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Vote, VoteOptions } from '../../ports/votes/contract.js';
-import { MAX_EFFECTS } from '../../queue/task/rules/reserved-keys.js';
 import type { Attempt } from '../../worker/attempt/attempt.js';
 import type { Context } from '../../worker/attempt/context.js';
 import type { Pass } from '../../worker/attempt/recorded-calls.js';
 import type { Readings } from '../../worker/readings/input.js';
 import { submission, withStep } from '../engine/context-steps.js';
+import { Repetitions } from '../engine/repetitions.js';
 import { snapshotOf } from '../engine/snapshot.js';
 import {
   beginExposed,
@@ -46,6 +46,7 @@ import { type FanOut, fanOut } from './fan-out.js';
 import type { CodeStepOptions, EventOptions, Flow, Inbox, TaskStepOptions } from './flow.js';
 
 const MAX_NAME = 90;
+const MAX_UNDOABLE = 1000;
 
 export class RunningFlow implements Flow {
   readonly id: string;
@@ -53,6 +54,8 @@ export class RunningFlow implements Flow {
   readonly #engine: Engine;
   /** By step: the execution of the enclosing step that began it last, if it is nested. */
   readonly #names = new Map<string, Pass | undefined>();
+  /** By execution of the calling code. A replay skips the code of a finished step, so each counts on its own. */
+  readonly #repetitions = new WeakMap<object, Repetitions>();
   /** By inbox: how often the code has waited for a message. */
   readonly #received = new Map<string, number>();
   /** The inboxes with a pending receive(). */
@@ -85,7 +88,7 @@ export class RunningFlow implements Flow {
     options: CodeStepOptions<Stored<T>> = {},
   ): Promise<Stored<T>> => {
     checkOptions('flow.step', options, { undo: true, retry: true });
-    return this.#begin('flow.step', name, () => ({
+    return this.#begin('flow.step', name, (name) => ({
       ...this.#codeStep(name, act, options),
       checksum: () => checksumOf(act),
     }));
@@ -99,7 +102,7 @@ export class RunningFlow implements Flow {
   ) => {
     checkOptions('flow.transaction', options, { undo: true, retry: true });
     const act = (key: string) => this.context.client.transaction(database, key, work);
-    return this.#begin('flow.transaction', name, () => ({
+    return this.#begin('flow.transaction', name, (name) => ({
       ...this.#codeStep(name, act, options),
       isTransaction: true,
       checksum: () => checksumOf(work),
@@ -149,7 +152,7 @@ export class RunningFlow implements Flow {
   }
 
   readonly task = ((name: string, capability: string | Named, input?: unknown, options?: TaskStepOptions<never>) =>
-    this.#begin('flow.task', name, () => this.#taskStep(name, capability, input, options))) as Flow['task'];
+    this.#begin('flow.task', name, (name) => this.#taskStep(name, capability, input, options))) as Flow['task'];
 
   #taskStep(
     name: string,
@@ -175,20 +178,20 @@ export class RunningFlow implements Flow {
 
   #fanOut(how: 'all' | 'allSettled', args: FanOut): Promise<unknown> {
     const results = fanOut(this.#engine, how, args, (name, [capability, input, options]) =>
-      this.#own(this.#checked(this.#taskStep(name, capability, input, options))),
+      this.#own(this.#checked(this.#taskStep(this.#numbered(name), capability, input, options))),
     );
     return this.#watched(`flow.${how}`, args[0], results);
   }
 
   readonly approval: Flow['approval'] = (name, options) =>
-    this.#begin('flow.approval', name, () => approvalStep(name, name, options));
+    this.#begin('flow.approval', name, (name) => approvalStep(name, name, options));
   readonly decision: Flow['decision'] = (name, options) =>
-    this.#begin('flow.decision', name, () => decisionStep(name, name, options));
+    this.#begin('flow.decision', name, (name) => decisionStep(name, name, options));
 
   readonly sleep: Flow['sleep'] = (name, time, surplus?: unknown) => {
     refuseOptions('flow.sleep', surplus);
     const { clock } = this.context.client.instance.ports;
-    return this.#begin('flow.sleep', name, () => sleepStep(name, name, time, clock.now()));
+    return this.#begin('flow.sleep', name, (name) => sleepStep(name, name, time, clock.now()));
   };
 
   readonly event = <T>(name: string, options: EventOptions = {}): Promise<T | undefined> => {
@@ -231,14 +234,14 @@ export class RunningFlow implements Flow {
   };
 
   readonly vote = (name: string, question: string, options: VoteOptions): Promise<Vote> =>
-    this.#begin('flow.vote', name, () => {
+    this.#begin('flow.vote', name, (name) => {
       const given = snapshotOf(options) as VoteOptions;
       const create = (idempotencyKey: string) => this.context.client.votes.open(question, { ...given, idempotencyKey });
       return { kind: 'vote', name, target: { create }, read: (entry) => decodeValue(entry) as Vote };
     });
 
   readonly update = ((name: string, change: (state: StateData) => StateData) =>
-    this.#begin('flow.update', name, () => ({
+    this.#begin('flow.update', name, (name) => ({
       kind: 'update',
       name,
       change: (before) => {
@@ -258,9 +261,17 @@ export class RunningFlow implements Flow {
     return this.#engine.patched(name);
   };
 
-  #begin<T>(method: string, name: string, make: () => Step<T>): Promise<T> {
-    const result = beginExposed(this.#engine, () => this.#own(this.#checked(make())));
+  #begin<T>(method: string, name: string, make: (name: string) => Step<T>): Promise<T> {
+    // The sender of an event addresses it by its name.
+    const step = () => make(method === 'flow.event' ? name : this.#numbered(name));
+    const result = beginExposed(this.#engine, () => this.#own(this.#checked(step())));
     return this.#watched(method, name, result);
+  }
+
+  #numbered(name: string): string {
+    if (typeof name !== 'string') return name;
+    const pass = (this.context as Attempt).calls.pass ?? this;
+    return this.#repetitions.getOrInsertComputed(pass, () => new Repetitions()).next(name, MAX_NAME);
   }
 
   #watched<T>(method: string, name: unknown, result: Promise<T>): Promise<T> {
@@ -276,8 +287,8 @@ export class RunningFlow implements Flow {
 
   #checked<S extends Step>(step: S): S {
     checkName(step.name, 'a step');
-    if (step.undo !== undefined && ++this.#undoable > MAX_EFFECTS)
-      throw InvalidInput(`Step '${step.name}'`, `a workflow can have at most ${MAX_EFFECTS} steps with 'undo'`);
+    if (step.undo !== undefined && ++this.#undoable > MAX_UNDOABLE)
+      throw InvalidInput(`Step '${step.name}'`, `a workflow can have at most ${MAX_UNDOABLE} steps with 'undo'`);
     return this.#unique(step);
   }
 
@@ -291,7 +302,12 @@ export class RunningFlow implements Flow {
     const [before, { pass }] = [this.#names.get(name), (this.context as Attempt).calls];
     // The retry of a step reaches its nested steps again.
     if (this.#names.has(name) && (before === pass || before?.key !== pass?.key))
-      throw InvalidInput(`Step '${name}'`, 'another step has the same name. In a loop, add a number to the name');
+      throw InvalidInput(
+        `Step '${name}'`,
+        step.kind === 'event'
+          ? 'another step has the same name. To receive several messages, use flow.inbox()'
+          : 'another step has the same name, and a replay may skip one of them. Give each its own name',
+      );
     this.#names.set(name, pass);
     return step;
   }

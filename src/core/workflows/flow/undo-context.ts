@@ -19,7 +19,7 @@ export function undoContext(attempt: Attempt, step: string, beforeStep: () => Pr
   const scoped = async (key: string): Promise<string> => {
     await beforeStep();
     // The first step to use keys has them unchanged. A version before 0.2 may have begun to undo it with those.
-    const first = await attempt.steps.with(({ steps }) => steps.once('first undo with keys', async () => step));
+    const first = await attempt.steps.with(({ steps }) => steps.shared('first undo with keys', async () => step));
     return first === step ? key : shortKey(`${digestOf(step)}/${key}`);
   };
   return new Proxy(attempt, {

@@ -47,6 +47,8 @@ export type TypedPart = readonly [path: readonly (string | number)[], type: stri
 export interface StepEntry extends EncodedValue {
   readonly kind: StepKind;
   readonly name: string;
+  /** A step of `context` that belongs to one call. Up to release 0.7, the equal calls under a key shared their step. */
+  readonly single?: true;
   /** Read it through Progress.roleOf(). */
   readonly role?: StepRole;
   /** See AiRole.label. */
@@ -115,6 +117,8 @@ export interface WaitEntry {
   /** For an approval: how many answers in a row were dropped because the code then asked another question. */
   readonly changes?: number;
   readonly undo?: true | undefined;
+  /** See StepEntry.single. */
+  readonly single?: true;
   /** The code of another step began it. */
   readonly nested?: true;
   /** Its code has ended like this, and waits for its position behind earlier completions. It does not run again. */

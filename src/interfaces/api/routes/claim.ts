@@ -61,6 +61,7 @@ const claimed = gives(
         token,
         parameters: json,
         timeout_seconds: z.number().optional().meta({ description: 'The timeout of this attempt.' }),
+        is_resumed: z.literal(true).optional().meta({ description: 'The task has waited, and has never failed.' }),
         grace_seconds: z.number().optional().meta({
           description:
             'Set if the task excludes others. At its timeout, extend the attempt by this much, and report when the handler has stopped.',

@@ -1,8 +1,6 @@
 // The keys that Muster reserves among a task's effects and wait targets, and the limits on effects. They are stored
 // data: the Lua scripts use the same values. No task key can start with '#'.
 
-/** The maximum number of effect results stored for a task. */
-export const MAX_EFFECTS = 1000;
 /** The prefix of effects that record SDK calls. They have a separate limit and are counted under this key. */
 export const CALL = '#call:';
 /**
@@ -10,6 +8,7 @@ export const CALL = '#call:';
  * that of the task that has adopted it, if any; see replay/client-waits.ts.
  */
 export const FAILURE_READER = '#failure:';
+/** The maximum number of a task's recorded calls, and also of its other effects. */
 export const MAX_CALLS = 100_000;
 /** A call has an intent, a result, and a position in its series. */
 export const MAX_CALL_RECORDS = 3 * MAX_CALLS;
