@@ -59,6 +59,8 @@ class Attempt:
     """Whether a check is following the code, so that no step may run."""
     open_locks = 0
     """How many blocks under a lock the code is in."""
+    running_effects = 0
+    """How many functions of once() are running."""
     timeout: float | None = None
     """The time limit with which the attempt has begun."""
     cache: Cache | None = None
@@ -124,6 +126,11 @@ class Attempt:
         """Whether the task began at defaults 0.2 of releases up to 0.6.0, whose rules have shaped its records."""
         return self.requester is None and self.task.get("defaults") is None
 
+    @property
+    def is_exclusive(self) -> bool:
+        """Whether another task, or another run of an effect, must not start beside its code."""
+        return "grace_seconds" in self.task or self.open_locks + self.running_effects > 0
+
     def abort(self, reason: BaseException) -> None:
         """Ends the attempt and cancels its handler. The first reason counts."""
         if not self.aborted.done():
@@ -166,7 +173,7 @@ class Attempt:
     def limit(self, seconds: float) -> None:
         """Aborts the attempt after this time."""
         self.clear_limit()
-        self._late = TaskTimeout(f"Task '{self.id}' exceeded its time limit of {seconds:g} s.")
+        self._late = TaskTimeout(f"Task '{self.id}' exceeded its time limit of {seconds:g} s. It may still be running.")
         self._timer = self.loop.call_later(seconds, self.abort, self._late)
 
     @contextmanager

@@ -27,7 +27,7 @@ from ._steps import Json, Steps
 from ._time import Duration, seconds
 from ._turns import is_refusal
 from ._waits import MAX_CONCURRENCY, Decision, optional_seconds, run_tasks, task_command
-from .errors import InvalidInput, MusterError, UnrecordableResult, WaitTimeout
+from .errors import InvalidInput, MusterError, TaskTimeout, UnrecordableResult, WaitTimeout
 
 _MAX_KEY, _MAX_ONCE_KEY = 100, 128
 
@@ -100,7 +100,7 @@ class Durable:
                     await timers.expire_overdue()
                     on_run()
                     try:
-                        output = await code.run(steps.attempt, found["idempotency_key"], "once")
+                        output = await self._run_effect(code, found["idempotency_key"])
                     except UnrecordableResult as error:
                         if error.partial is None:
                             raise
@@ -113,6 +113,20 @@ class Durable:
                     with timers.deferred():
                         found = await asyncio.shield(self._record(code, output))
         return code.read(found["output"])
+
+    async def _run_effect(self, code: Code, key: str) -> Any:
+        """A thread outlasts a timeout. The attempt waits for it, and its result is recorded for the retry."""
+        attempt = self._steps.attempt
+        attempt.running_effects += 1
+        try:
+            return await code.run(attempt, key, "once")
+        except asyncio.CancelledError:
+            if code.last.result and attempt.aborted.done() and isinstance(attempt.aborted.result(), TaskTimeout):
+                late = {"key": code.name, "output": code.write(code.last.result[0])}
+                await attempt.call("once", late, even_if_ended=True)
+            raise
+        finally:
+            attempt.running_effects -= 1
 
     async def _record(self, code: Code, output: Any) -> Json:
         """If the API refuses the result, that is recorded instead, so that the effect is not repeated."""

@@ -369,7 +369,7 @@ async def conclude(attempt: Attempt, handler: asyncio.Task[_End | None]) -> _End
 
 async def _wait_for_handler(attempt: Attempt, handler: asyncio.Task[_End | None]) -> None:
     """Reporting a timeout frees the task's limits and locks, but a thread continues until its function returns."""
-    if (grace := attempt.task.get("grace_seconds", _CANCEL_GRACE if attempt.open_locks > 0 else None)) is None:
+    if (grace := attempt.task.get("grace_seconds", _CANCEL_GRACE if attempt.is_exclusive else None)) is None:
         return
     await _extend_grace(attempt, grace)
     await _outlast(attempt, handler, grace)
@@ -384,8 +384,8 @@ async def _end_grace(attempt: Attempt, handler: asyncio.Task[_End | None]) -> No
 
 
 async def _outlast(attempt: Attempt, handler: asyncio.Task[_End | None], grace: float) -> None:
-    """Waits for the handler. No other task may get its locks while it runs, so with locks the grace has no end."""
-    if not (attempt.task.get("locks") or attempt.open_locks > 0):
+    """Waits for the handler. If it excludes other work, the grace period is renewed until it returns."""
+    if not attempt.is_exclusive:
         await asyncio.wait([handler], timeout=grace)
         return
     renewals = 0
@@ -393,8 +393,8 @@ async def _outlast(attempt: Attempt, handler: asyncio.Task[_End | None], grace: 
         await _extend_grace(attempt, grace)
         if (renewals := renewals + 1) == _WARN_AFTER_RENEWALS:
             log.warning(
-                "The handler of task '%s' has outlived its attempt, and keeps its locks until it returns. Next: let it "
-                "check context.cancelled. To start the next task beside it, run 'muster lock free --task %s'.",
+                "The handler of task '%s' has outlived its attempt, and keeps its locks, order key and limits until "
+                "it returns. Next: let it check context.cancelled, or free its locks with 'muster lock free --task %s'.",
                 attempt.id,
                 attempt.id,
             )

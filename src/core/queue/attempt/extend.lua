@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- Extends a running attempt's timeout, and records that it is active. The task's deadline is unchanged. For a cancelled
--- attempt, 0 ms ends its grace period, and more extends it if a policy needs that.
+-- attempt, 0 ms ends its grace period, and more extends it.
 --
 -- ARGV[4..]: id, token, ms from now
 -- Reply: 1 | 0 if the token is stale

@@ -12,7 +12,7 @@ local GRACE_MS = 30000
 local function entry_of(id, order_key) return encode_task_entry(id, order_key or '') end
 local function is_stopping(id, order_key) return redis.call('ZSCORE', KEY.stopping, entry_of(id, order_key)) ~= false end
 
--- The grace period of a task has reached a phase: 'begun', in which case it lasts for `ms`; 'returned': the handler has;
+-- The grace period of a task has reached a phase: 'begun' or renewed, and lasts for `ms`; 'returned': the handler has;
 -- or 'over', in which case `task` is nil, since the record may be gone.
 -- @hook grace(id, task, phase, ms)
 
@@ -53,7 +53,7 @@ end
 
 -- The handler is still running, and the next holder of what it has must not start beside it.
 local function prolong(id, task, ends)
-  if not policies.is_holding(id, task, true) then return end
+  policies.grace(id, task, 'begun', ends - now)
   redis.call('ZADD', KEY.stopping, 'XX', 'GT', digits(ends), entry_of(id, task.order_key))
 end
 

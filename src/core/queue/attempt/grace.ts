@@ -1,4 +1,5 @@
-// How long an attempt that has timed out or was cancelled excludes other tasks while its handler is still running.
+// An attempt that has timed out or was cancelled excludes other tasks until its handler has returned. Its agent renews
+// the grace period meanwhile, so that ends only if the agent is gone.
 
 import type { Task, TaskMessage } from '../../tasks/contract.js';
 import type { Grant } from '../task/store-types.js';

@@ -2,7 +2,7 @@
 // interrupted releases, announces finished runs, and ends timed-out attempts.
 
 import { type Iteration, repeat, type Service } from '../../../base/async/service.js';
-import { TimedOut } from '../../../base/errors/errors.js';
+import { attemptTimedOut } from '../task/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { type PendingWork, type WorkKind, whenPending } from '../../pending-work.js';
 import type { AttemptEnd } from '../attempt/rules/verdict.js';
@@ -95,7 +95,7 @@ class Timers {
       });
       return;
     }
-    const error = errorRecord(TimedOut(`Task '${task.id}'`, task.timeoutMs));
+    const error = errorRecord(attemptTimedOut(task.id, task.timeoutMs));
     await this.#deps.settle(task, { kind: 'timed_out', error });
   }
 }

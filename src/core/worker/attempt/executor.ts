@@ -32,9 +32,9 @@ import type { Residents } from '../intake/residents.js';
 import type { Slot } from '../intake/slots.js';
 import type { WorkflowCache } from '../intake/workflow-cache.js';
 import { Attempt, type AttemptDeps } from './attempt.js';
-import { keepLocksUntil } from './keep-locks.js';
 import { type Ending, Lifetime } from './lifetime.js';
 import type { CheckedOffer, OfferedTask } from './offered-task.js';
+import { prolongGraceUntil } from './prolong-grace.js';
 import type { Residence } from './residence.js';
 import { Resources } from './resources.js';
 import { awaitSiblings } from './siblings.js';
@@ -91,7 +91,7 @@ export class Executor {
   readonly #resources = new Resources();
   #residence: Residence | undefined;
   #unwatchLocks: Cancel | undefined;
-  #isKeepingLocks = false;
+  #isProlongingGrace = false;
   /** The encoded result, if a middleware has seen it. */
   #output: string | undefined;
 
@@ -99,7 +99,7 @@ export class Executor {
     this.runner = runner;
     this.#deps = deps;
     this.#offered = offered;
-    this.#lifetime = new Lifetime(deps.clock, offered.task, (ms) => this.#announceGrace(ms));
+    this.#lifetime = new Lifetime(deps.clock, offered.task, (ms, isExclusive) => this.#announceGrace(ms, isExclusive), () => this.#resources.effects?.isBusy === true);
     this.attempt = new Attempt(deps, offered, this.#lifetime, this.#resources);
     this.attempt.caching = this;
   }
@@ -261,27 +261,27 @@ export class Executor {
   }
 
   /** A manager would otherwise end the overdue attempt. */
-  #announceGrace(ms: number): void {
+  #announceGrace(ms: number, isExclusive: boolean): void {
     const { tasks, emitter } = this.#deps;
     inBackground(emitter, 'extend a timeout', tasks.extend(this.attempt.id, this.attempt.token, ms));
-    this.#keepLocks();
+    if (isExclusive) this.#prolongGrace();
   }
 
   /** If the task was cancelled, it keeps its slots, locks and order key until the store learns that the handler has returned. */
   #endGrace(): void {
     const { tasks, emitter } = this.#deps;
     const { grant, message } = this.#offered.task;
-    const mayHaveGrace = this.isWorkflow || graceMsOf(grant, message) !== undefined;
-    if (!mayHaveGrace) return;
-    this.#keepLocks();
+    const isExclusive = this.#lifetime.lockHolder.hasStoredLocks || graceMsOf(grant, message) !== undefined;
+    if (isExclusive) this.#prolongGrace();
+    else if (!this.isWorkflow) return;
     const report = async () => this.attempt.client.instance.closed || tasks.extend(grant.id, grant.token, 0);
     inBackground(emitter, 'end a grace period', this.#lifetime.returned.then(report));
   }
 
-  #keepLocks(): void {
-    if (this.#isKeepingLocks || !this.#lifetime.lockHolder.hasStoredLocks) return;
-    this.#isKeepingLocks = true;
-    keepLocksUntil(this.#lifetime.returned, this.attempt);
+  #prolongGrace(): void {
+    if (this.#isProlongingGrace) return;
+    this.#isProlongingGrace = true;
+    prolongGraceUntil(this.#lifetime.returned, this.attempt);
   }
 
   /** Ends the attempt if it loses a lock that the task acquired before it was dispatched. */

@@ -2,7 +2,6 @@
 // aborts it. A handler cannot be killed, so its code may still be running after the end.
 
 import { within } from '../../../base/async/within.js';
-import { TimedOut } from '../../../base/errors/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { toClass, toPriority } from '../../../base/priority.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
@@ -10,7 +9,7 @@ import { type RunningWork, runAs } from '../../context/running-work.js';
 import type { ClaimedTask } from '../../queue/attempt/claimed.js';
 import { GRACE_MS, graceMsOf } from '../../queue/attempt/grace.js';
 import type { AttemptEnd } from '../../queue/attempt/rules/verdict.js';
-import { LeaseLost, Suspended } from '../../queue/task/errors.js';
+import { attemptTimedOut, LeaseLost, Suspended } from '../../queue/task/errors.js';
 import { awaitedBy, type EarlyEnd } from '../../workflows/engine/host.js';
 import { AttemptHolder } from './lock-holder.js';
 import { TimeLimit } from './time-limit.js';
@@ -44,23 +43,32 @@ export class Lifetime {
   #cancelLinger: Cancel | undefined;
   #endListeners: (() => void)[] | undefined;
 
-  /** `onGrace` is called when the attempt has timed out, and may last this much longer. */
-  constructor(clock: Clock, { grant, message }: ClaimedTask, onGrace: (ms: number) => void) {
+  /**
+   * `onGrace` is called when the attempt has timed out, and may last this much longer, or with `isExclusive` until its
+   * code returns. `hasEffects`: whether the function of a once() is running.
+   */
+  constructor(
+    clock: Clock,
+    { grant, message }: ClaimedTask,
+    onGrace: (ms: number, isExclusive: boolean) => void,
+    hasEffects: () => boolean,
+  ) {
     const { id, token } = grant;
     this.#id = id;
     this.#clock = clock;
     this.lockHolder = new AttemptHolder(id, toClass(toPriority(message.priority)), token, message.locks);
     this.timeLimit = new TimeLimit(clock, (limitMs) => {
-      const error = TimedOut(`Task '${id}'`, limitMs);
+      const error = attemptTimedOut(id, limitMs);
       const end = { kind: 'timed_out', error: errorRecord(error) } as const;
-      const { hasStoredLocks } = this.lockHolder;
-      const graceMs = hasStoredLocks || this.#steps?.size ? GRACE_MS : graceMsOf(grant, message);
+      // Another task or another run of an effect must never start beside this code. A step may, after the grace period.
+      const isExclusive = this.lockHolder.hasStoredLocks || graceMsOf(grant, message) !== undefined || hasEffects();
+      const graceMs = isExclusive || this.#steps?.size ? GRACE_MS : undefined;
       if (graceMs === undefined || this.isAborted) return this.stop(error, end);
       // The end of the attempt lets the next task start, and a retry repeat a running step. So it waits for the handler.
       this.#timeout = end;
       this.timeLimit.stop();
-      if (!hasStoredLocks) this.#cancelLinger = clock.after(graceMs, () => this.stop(error, end));
-      onGrace(graceMs);
+      if (!isExclusive) this.#cancelLinger = clock.after(graceMs, () => this.stop(error, end));
+      onGrace(graceMs, isExclusive);
       this.#abortWith(error);
       this.lockHolder.end(error);
     });

@@ -9,6 +9,8 @@ import { WatchedPromise } from '../../../base/async/watched-promise.js';
 interface Combination {
   readonly onFulfilled: unknown;
   needsAll: boolean;
+  /** The member that was fulfilled first. */
+  winner?: object;
 }
 
 /** By the function for errors. */
@@ -22,6 +24,9 @@ export class OperationPromise<T> extends Promise<T> {
   #source: Promise<T> | undefined;
   #combination: Combination | undefined;
   #wasResolved = false;
+  /** Some code has received its value, or will. */
+  #isRead = false;
+  #isInThen = false;
 
   static {
     Object.defineProperty(OperationPromise.prototype, 'constructor', {
@@ -49,6 +54,11 @@ export class OperationPromise<T> extends Promise<T> {
     return this.#combination?.needsAll === false;
   }
 
+  /** Whether its value reaches no code, because that has only passed it to races which other members have won. */
+  get hasLost(): boolean {
+    return this.isRaced && !this.#isRead && !this.#wasResolved;
+  }
+
   /** Stands for the Promise.all() of which it is a member. */
   get group(): object | undefined {
     return this.#combination?.needsAll ? this.#combination : undefined;
@@ -59,18 +69,31 @@ export class OperationPromise<T> extends Promise<T> {
     onFulfilled?: ((value: T) => A | PromiseLike<A>) | null,
     onRejected?: ((reason: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
-    if (this.#wasResolved && onFulfilled && onRejected) {
-      const combination = combinations.getOrInsert(onRejected, { onFulfilled, needsAll: false });
+    const isMember = Boolean(this.#wasResolved && onFulfilled && onRejected);
+    if (isMember) {
+      const combination = combinations.getOrInsert(onRejected!, { onFulfilled, needsAll: false });
       combination.needsAll ||= combination.onFulfilled !== onFulfilled;
       this.#combination = combination;
     }
     this.isCaught ||= !onFulfilled && Boolean(onRejected);
+    this.#isRead ||= !isMember;
+    this.#isInThen = true;
+    const combination = this.#combination;
+    if (isMember) super.then(() => this.#onFulfilledIn(combination!), ignore);
     const derived = super.then(onFulfilled, onRejected);
+    this.#isInThen = false;
     this.#wasResolved = false;
     return derived;
   }
 
+  #onFulfilledIn(combination: Combination): void {
+    combination.winner ??= this;
+    this.#isRead ||= combination.winner === this || combination.needsAll;
+  }
+
   #onSubscribed(): void {
+    // An earlier read of `constructor` that no `then` has followed was an `await`.
+    this.#isRead ||= this.#wasResolved && !this.#isInThen;
     this.#wasResolved = true;
     // The engine must know which failures the code has awaited.
     if (!this.isSubscribed && this.#source instanceof WatchedPromise) this.#source.then(ignore, ignore);

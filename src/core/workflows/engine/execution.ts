@@ -1,6 +1,7 @@
 // One attempt at a task that has a history: its beginning, its suspension and its end. step-runner.ts runs its steps.
 // See docs/internals/adr/0017-one-ordered-history.md for the design.
 
+import { isDeepStrictEqual } from 'node:util';
 import { onAbort } from '../../../base/async/on-abort.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import { MIN_CACHED_ENTRIES } from '../../tasks/cached.js';
@@ -37,6 +38,8 @@ export class Execution implements Engine {
   readonly interrupted: Promise<never>;
   rules: LibraryRules | undefined;
   inheritance: Inheritance | undefined;
+  /** Set when the code of a workflow has ended. See Notes.unread. */
+  unread: readonly string[] = [];
   readonly changes: CodeChanges;
   readonly roles = new Roles();
   readonly #host: Host;
@@ -337,7 +340,7 @@ export class Execution implements Engine {
     if (this.#host.signal.aborted) return;
     const resumption = this.#steps.awaitedResumption;
     if (resumption !== undefined) return this.#suspend({ kind: 'suspended', for: [resumption], keepsLocks: true });
-    await this.#history.append([], { status: 'completed', ended: { as: 'completed', at: this.now() } });
+    await this.#history.append(this.#unreadNotes(), { status: 'completed', ended: { as: 'completed', at: this.now() } });
     if (this.#reporter === undefined) return;
     if (!(await reopenForLateMessage(this.#host, this.#history, this.#steps.asked))) this.#reporter.onCompleted();
   }
@@ -354,7 +357,14 @@ export class Execution implements Engine {
     await this.#steps.allStarted();
     await this.#steps.drain();
     if (this.#host.signal.aborted) return error;
+    const notes = this.#unreadNotes();
+    if (notes.length > 0) await this.#history.append(notes);
     return this.#steps.endFailedAttempt(error, reported);
+  }
+
+  #unreadNotes(): Entry[] {
+    const isKnown = isDeepStrictEqual(this.unread, this.progress.messages.ignored);
+    return isKnown ? [] : [encodeNote('unread', this.unread)];
   }
 
   /** Calls `next` at the given time. The task may be suspended in the meantime. */

@@ -77,6 +77,7 @@ async function runCode(
     throw error;
   } finally {
     execution.end();
+    execution.unread = flow.unread;
   }
 }
 

@@ -12,6 +12,7 @@ import { validate } from '../../../base/validation/validate.js';
 import type { Vote, VoteOptions } from '../../ports/votes/contract.js';
 import type { Attempt } from '../../worker/attempt/attempt.js';
 import type { Context } from '../../worker/attempt/context.js';
+import type { OperationPromise } from '../../worker/attempt/operation.js';
 import type { Pass } from '../../worker/attempt/recorded-calls.js';
 import type { Readings } from '../../worker/readings/input.js';
 import { submission, withStep } from '../engine/context-steps.js';
@@ -39,6 +40,7 @@ import {
 } from '../engine/waits.js';
 import type { StateData } from '../histories/contract.js';
 import type { EncodedValue, StepEntry } from '../histories/history.js';
+import { hasReceived } from '../histories/progress/messages.js';
 import type { Progress } from '../histories/progress/progress.js';
 import type { Reading } from '../histories/reading.js';
 import { checkedState } from '../histories/state.js';
@@ -60,6 +62,8 @@ export class RunningFlow implements Flow {
   readonly #received = new Map<string, number>();
   /** The inboxes with a pending receive(). */
   readonly #receiving = new Set<string>();
+  /** By step: the promises of the waits for events and messages. */
+  readonly #listeners = new Map<string, Promise<unknown>>();
   #undoable = 0;
   /** The step whose code is being called. */
   #calling: string | undefined;
@@ -196,11 +200,12 @@ export class RunningFlow implements Flow {
 
   readonly event = <T>(name: string, options: EventOptions = {}): Promise<T | undefined> => {
     checkOptions('flow.event', options, { expiresMs: true });
-    return this.#begin('flow.event', name, () => {
+    const event = this.#begin('flow.event', name, (): Step<T | undefined> => {
       checkExpiry('The time to wait for an event', options.expiresMs);
       const read = decodeValue as () => T | undefined;
       return { kind: 'event', name, limit: options.expiresMs, format1Key: `#expires:${name}`, read };
     });
+    return this.#listening(name, event);
   };
 
   readonly inbox = <T>(inbox: string, surplus?: unknown): Inbox<T> => {
@@ -228,10 +233,25 @@ export class RunningFlow implements Flow {
         return { ...step, onFailed: () => this.#receiving.delete(inbox) };
       });
     return {
-      receive: (options?: EventOptions) => this.#watched('inbox.receive', inbox, receive(options)),
+      receive: (options?: EventOptions) => {
+        const message = this.#watched('inbox.receive', inbox, receive(options));
+        return this.#listening(`${inbox} #${this.#received.get(inbox)}`, message);
+      },
       [Symbol.asyncIterator]: () => ({ next: async () => ({ done: false, value: await receive() }) }),
     };
   };
+
+  #listening<T>(step: string, promise: Promise<T>): Promise<T> {
+    this.#listeners.getOrInsert(step, promise);
+    return promise;
+  }
+
+  /** The waits whose event or message only a lost race has received. */
+  get unread(): string[] {
+    const isUnread = (step: string, promise: Promise<unknown>): boolean =>
+      (promise as OperationPromise<unknown>).hasLost === true && hasReceived(this.progress.steps.get(step));
+    return [...this.#listeners].flatMap(([step, promise]) => (isUnread(step, promise) ? step : []));
+  }
 
   readonly vote = (name: string, question: string, options: VoteOptions): Promise<Vote> =>
     this.#begin('flow.vote', name, (name) => {

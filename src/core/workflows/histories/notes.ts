@@ -39,6 +39,8 @@ interface Notes {
   readonly undoing: RunningUndo | null;
   /** The code of these tool calls has stopped without a result after its task had ended. */
   readonly halted: readonly string[];
+  /** The code has ended, and only a race that they had lost has received the messages of these waits. */
+  readonly unread: readonly string[];
   /** Replaces Repeats.abandoned. */
   readonly abandoned: readonly string[];
   /** By key: a Reading of the input, or the reading of any value in the form of the HTTP agent that has sent it. */

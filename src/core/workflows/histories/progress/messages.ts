@@ -3,7 +3,7 @@ import { APPROVAL, EVENT } from '../../../queue/task/rules/reserved-keys.js';
 import type { AnswerEntry, MessageEntry, Numbered, StepEntry } from '../history.js';
 
 /** A wait that has expired has no output. */
-const hasReceived = (step: StepEntry | undefined): boolean =>
+export const hasReceived = (step: StepEntry | undefined): boolean =>
   step?.kind === 'event' && (step.output !== undefined || step.output_blob !== undefined);
 
 export class Messages {
@@ -17,6 +17,8 @@ export class Messages {
   readonly requested = new Set<string>();
   /** By approval that has not ended: why its last data was rejected. */
   readonly rejections = new Map<string, string>();
+  /** See Notes.unread. */
+  ignored: readonly string[] = [];
   readonly #posted = new Map<number, Numbered<MessageEntry>>();
   /** By inbox: the messages that no step has consumed, by position. */
   readonly #unread = new Map<string, Map<number, Numbered<MessageEntry>>>();
@@ -29,7 +31,9 @@ export class Messages {
   /** The same for all inboxes, followed by the events that none of `steps` has received. */
   allUnread(steps: ReadonlyMap<string, StepEntry>): Numbered<MessageEntry>[] {
     const posted = [...this.#unread.values()].flatMap((messages) => [...messages.values()]);
-    return [...posted, ...[...this.events.values()].filter(({ topic }) => !hasReceived(steps.get(topic)))];
+    const lost = this.ignored.flatMap((name) => this.#posted.get(steps.get(name)?.message ?? 0) ?? []);
+    const isUnread = ({ topic }: MessageEntry): boolean => !hasReceived(steps.get(topic)) || this.ignored.includes(topic);
+    return [...posted, ...lost, ...[...this.events.values()].filter(isUnread)];
   }
 
   receive(message: Numbered<MessageEntry>): void {

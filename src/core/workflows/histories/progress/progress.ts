@@ -253,6 +253,9 @@ export class Progress {
       case 'halted':
         for (const name of value) this.halted.add(name);
         break;
+      case 'unread':
+        this.messages.ignored = value;
+        break;
       case 'rejected':
         this.messages.rejections.set(value.step, value.why);
         break;
