@@ -258,7 +258,7 @@ export const settings = z.object({
       'drain: on SIGTERM or Ctrl-C, a program with agents finishes its running tasks and exits. off: the program handles signals itself.',
   }),
   MUSTER_MAX_HOPS: number(32, 1, 1000).meta({
-    description: 'Maximum depth of tasks that submit tasks. Guards against infinite loops.',
+    description: 'Maximum number of unfinished tasks above a new task. Guards against infinite recursion.',
   }),
   MUSTER_MAX_DESCENDANTS: number(100_000, 1, 1_000_000_000).meta({
     description:

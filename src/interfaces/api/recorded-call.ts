@@ -14,7 +14,7 @@ import { CallNotRepeatable, LeaseLost, Suspended } from '../../core/queue/task/e
 import { undoneBy, WORKFLOW_TAG } from '../../core/queue/task/rules/of-workflow.js';
 import { CALL, MAX_CALL_RECORDS } from '../../core/queue/task/rules/reserved-keys.js';
 import { isFinal } from '../../core/tasks/contract.js';
-import { retryOf } from '../../core/worker/attempt/failure-records.js';
+import { retryOf, wasCancelledWithTree } from '../../core/worker/attempt/failure-records.js';
 import { isOutage } from '../../core/workflows/engine/outage.js';
 import { httpAgentsOf } from '../http-agents/agents.js';
 import type { HttpAttempt } from '../http-agents/budget.js';
@@ -84,6 +84,7 @@ class RecordedCall {
   async perform(handle: Handle): Promise<RouteResponse> {
     const { task, token, place } = this.#header;
     if (await this.#repliesToEarlierRetry()) this.#record += `:${retryOf(this.#attempt.task)}`;
+    await this.#skipCancelled();
     const resultKey = `${this.#record}:result`;
     const failureKey = `${this.#record}:failure:${retryOf(this.#attempt.task)}:${this.#header.try}`;
     const placeKey = place && CALL + digestOf(['http place', place]);
@@ -116,6 +117,17 @@ class RecordedCall {
     if (sentIn === undefined || sentIn === retryOf(task)) return false;
     const agent = await this.#call.client.instance.ports.agents.find(agentOf(holder), holder);
     return agent?.capabilities.find(({ name }) => name === task.capability)?.tags.includes(WORKFLOW_TAG) === false;
+  }
+
+  /** A deadline cancels what its task has submitted. The replay submits that again, under a record of its own. */
+  async #skipCancelled(): Promise<void> {
+    const first = this.#record;
+    const deaths = this.#route.id === 'submitTask' ? (this.#attempt.task.deaths ?? 0) : 0;
+    for (let replay = 1; replay <= deaths; replay++) {
+      const done = await this.#read<RouteResponse>(`${this.#record}:result`);
+      if (!(await wasCancelledWithTree(this.#call.client.instance.ports.tasks, done?.body))) return;
+      this.#record = `${first}:replay ${replay}`;
+    }
   }
 
   /** That of the first try. The token distinguishes a generated key from those of an expired task that had the same id. */

@@ -38,6 +38,16 @@ local function merge(submission)
   return (not ends or tonumber(ends) > now) and holder
 end
 
+-- Records that the submitter relies on an existing task, which then survives the cancellation of its own tree.
+local function share(id, submission)
+  local MAX_LENGTH = 1000
+  local task, other = HMGET(KEY.task(id), TASK.parent, TASK.shared_with), submission.task.parent or '*'
+  if not task.parent or task.parent == other or task.shared_with == '*' then return end
+  if is_listed_in(task.shared_with, other, ' ') then return end
+  local all = task.shared_with and task.shared_with .. ' ' .. other or other
+  redis.call('HSET', KEY.task(id), TASK.shared_with, (other == '*' or #all > MAX_LENGTH) and '*' or all)
+end
+
 -- -> the answer for a submission that is merged into another task, now or earlier | nil
 local function deduplicate(submission)
   local id, tenant, merge_digest = submission.id, submission.task.tenant, submission.options.merge_digest
@@ -54,6 +64,7 @@ local function deduplicate(submission)
     lazy.merges.record(id, survivor, merge_digest)
     has_aliases = true
   end
+  if not is_foreign then share(survivor, submission) end
   return { 'deduplicated', survivor }
 end
 
@@ -74,6 +85,7 @@ local function compare_with_stored(submission)
   local is_same_message = task.fingerprint and task.fingerprint == submitted.fingerprint and not task.handed_over
   if is_same_message then return { 'duplicate', task.traceparent } end
   local is_same = task.submitted_at and (task.digest or '') == (submitted.digest or '')
+  if is_same and task.digest and task.digest ~= FROM_MESSAGE then share(submission.id, submission) end
   return { is_same and 'duplicate' or 'conflict' }
 end
 

@@ -16,7 +16,7 @@ import { isRepeatable, type Placed, type SubmitRequest, writesFirst } from './re
 import type { NewTask } from './store.js';
 import { idOfSubmission } from './tenant-keys.js';
 import { closedBy, type Entrance } from './watermark.js';
-import { contextOf } from './writer.js';
+import { checkDepth, contextOf } from './writer.js';
 
 export interface Submission<Answer, Result> {
   readonly request: SubmitRequest;
@@ -43,6 +43,7 @@ export async function submit<Answer, Result>(
   }
   const origin = await submission.admit(caller);
   let placed = await place(deps, submission.request, origin);
+  if ((placed.origin.hops ?? 0) > 0 && submission.request.message !== 'restored') await checkDepth(deps, placed.origin);
   if (placed.tasks.some(hasRelativeTime)) placed = await resolveTimes(deps, placed);
   const records = await submission.build(placed);
   const entrance = await provision(deps, submission.request, placed, records);

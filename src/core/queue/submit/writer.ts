@@ -12,6 +12,8 @@ import type { TreeCanceller } from '../graph/cancellation/sweep.js';
 import { refusalError } from '../policy.js';
 import type { SubmittedWith } from '../task/backup.js';
 import { OrderKeyFull, TooManyDescendants, TreeCancelled } from '../task/errors.js';
+import { isFinal } from '../../tasks/contract.js';
+import { pathOf } from '../task/lineage.js';
 import type { Origin } from '../task/origin.js';
 import { FROM_MESSAGE } from '../task/rules/from-message.js';
 import type { SettleAnswer } from '../task/store-types.js';
@@ -56,7 +58,25 @@ export const submitterOf = ({ isAgent, author }: Origin): string | undefined => 
 export const withoutStep = (task: TaskSpec): TaskSpec =>
   task.step === undefined ? task : { ...task, step: undefined };
 
-/** `counts`: a handler's task counts towards its root. Throws INVALID_INPUT if the tree is too deep. */
+/**
+ * Rejects with INVALID_INPUT if too many tasks wait above a new one. Finished ancestors do not count, so a task may
+ * submit its successor. MUSTER_MAX_DESCENDANTS and budgets end such a chain if it runs away.
+ */
+export async function checkDepth({ limits, tasks }: QueueCommandsDeps, origin: Origin): Promise<void> {
+  const { hops = 0, root } = origin;
+  if (hops <= limits.maxHops) return;
+  const path = pathOf(origin);
+  const unfinished = (await tasks.findTreeTasks(path)).filter(({ status }) => !isFinal(status)).length;
+  // A message names only its nearest ancestors, and requests have no records.
+  const depth = unfinished === path.length ? hops : unfinished;
+  if (depth <= limits.maxHops) return;
+  throw InvalidInput(
+    'The task',
+    `it is ${depth} submissions away from its root${root === undefined ? '' : ` '${root}'`}, the limit is ${limits.maxHops} (MUSTER_MAX_HOPS): agents may be submitting to each other in a cycle`,
+  );
+}
+
+/** `counts`: a handler's task counts towards its root. */
 export function contextOf(
   { limits, instance }: QueueCommandsDeps,
   id: string,
@@ -64,12 +84,6 @@ export function contextOf(
   counts = false,
 ): SubmitContext {
   const hops = origin.hops ?? 0;
-  if (hops > limits.maxHops) {
-    throw InvalidInput(
-      'The task',
-      `it is ${hops} submissions away from its root${origin.root === undefined ? '' : ` '${origin.root}'`}, the limit is ${limits.maxHops} (MUSTER_MAX_HOPS): agents may be submitting to each other in a cycle`,
-    );
-  }
   const context = { owner: instance, traceparent: origin.traceparent, root: origin.root ?? splitTaskId(id).run, hops };
   return counts && hops > 0 && origin.root !== undefined
     ? { ...context, maxDescendants: limits.maxDescendants }

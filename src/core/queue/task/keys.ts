@@ -227,6 +227,7 @@ export const queueFields = {
   labels: json('lb', 'JSON of its labels, including inherited ones'),
   detached: flag('dt', '1: a cancellation from above stops at it'),
   expects_children: flag('ec', '1: a caller has named it as a parent before its first attempt'),
+  shared_with: text('shw', 'ids of the other tasks that have submitted it too, separated by spaces; *: a client, or many'),
   detached_ancestor: text('da', 'nearest detached task above it'),
   untrusted: json('ut', 'JSON of its mark, if it is untrusted: the source, and the tasks that passed the mark on'),
   defaults: usual(number(

@@ -3,6 +3,7 @@
 
 import { digestOf } from '../../../base/json/digest.js';
 import { CALL } from '../../queue/task/rules/reserved-keys.js';
+import type { TaskLookup } from '../../queue/task/lookup.js';
 import type { Task } from '../../tasks/contract.js';
 import type { EffectStore } from '../../tasks/effects/store.js';
 
@@ -27,3 +28,11 @@ export const retryOf = (task: Pick<Task, 'deaths' | 'failed_attempts' | 'rate_li
 
 export const hasEverFailed = (task: Task | undefined): boolean =>
   task === undefined || task.failed_attempts + task.lost_attempts + (task.deaths ?? 0) > 0;
+
+/** `submitted`: a task or a run. A run counts only if all of it was cancelled, since no task of it may run twice. */
+export async function wasCancelledWithTree(tasks: TaskLookup, submitted: unknown): Promise<boolean> {
+  const { id, tasks: members = [id] } = Object(submitted);
+  if (!Array.isArray(members) || !members.every((each) => typeof each === 'string')) return false;
+  const found = await tasks.findTreeTasks(members);
+  return found.length === members.length && found.every(({ reason }) => reason === 'tree_cancelled');
+}

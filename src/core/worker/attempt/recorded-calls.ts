@@ -23,7 +23,7 @@ import { isFinal, MAX_STEP } from '../../tasks/contract.js';
 import type { EffectStore, OnceAnswer } from '../../tasks/effects/store.js';
 import { CallSeries } from './call-series.js';
 import { CaughtFailures, type Fallible, type StoredFailure } from './caught-failures.js';
-import { readFailures, recordOf, retryOf } from './failure-records.js';
+import { readFailures, recordOf, retryOf, wasCancelledWithTree } from './failure-records.js';
 
 export interface RecordedCallsDeps {
   readonly id: string;
@@ -103,6 +103,7 @@ export class RecordedCalls implements Calls {
   readonly failures: CaughtFailures;
   /** By wait: how often the code has begun it. */
   readonly #waits = new Map<string, number>();
+  #deaths: number | undefined;
   readonly #inProgress = new Set<Promise<unknown>>();
 
   constructor(deps: RecordedCallsDeps) {
@@ -217,8 +218,13 @@ export class RecordedCalls implements Calls {
     const isCompared = scope.key === this.#root.key && scope.of === undefined && !spec.mayVary;
     const series = isCompared ? this.#seriesOf(spec) : undefined;
     const fallible = { record, onStored: () => series?.add(record), onRepeated: () => series?.admits(record) };
-    const perform = async () =>
-      this.#perform({ ...(isSentAgain ? await this.#ofRetry(record) : { record }), series, of: scope.of }, spec, write);
+    const mayBeCancelled = spec.startsWork === true && !this.#deps.isFirst && scope.of === undefined;
+    const perform = async () => {
+      let own: Pick<Occurrence, 'record' | 'retry'> = { record };
+      if (isSentAgain) own = await this.#ofRetry(record);
+      if (mayBeCancelled) own = { record: await this.#ofReplay(record) };
+      return this.#perform({ ...own, series, of: scope.of }, spec, write);
+    };
     try {
       if (scope.pass !== undefined) return await perform();
       return await this.#repeatable(fallible, this.failures.onEffect(record), perform, scope.of);
@@ -237,6 +243,19 @@ export class RecordedCalls implements Calls {
     const intent = isFirst ? undefined : await this.#record(first);
     const sentIn = intent?.outcome === 'kept' ? (JSON.parse(intent.result) as Pick<Occurrence, 'retry'>).retry : retry;
     return { record: (sentIn ?? retry) === retry ? first : `${first}:${retry}`, retry };
+  }
+
+  /** A deadline cancels what its task has submitted. The replay submits that again, under a record of its own. */
+  async #ofReplay(first: string): Promise<string> {
+    const { id, tasks } = this.#deps;
+    this.#deaths ??= (await tasks.find(id))?.deaths ?? 0;
+    let record = first;
+    for (let replay = 1; replay <= this.#deaths; replay++) {
+      const done = await this.#record(`${record}:result`);
+      if (done.outcome !== 'kept' || !(await wasCancelledWithTree(tasks, resultOf(done.result)))) break;
+      record = `${first}:replay ${replay}`;
+    }
+    return record;
   }
 
   /** Whether every run reaches the calling code. A step, a once() or a node may be skipped. */

@@ -66,14 +66,19 @@ local function is_compensation(id)
   return not body or string.find(body, '"parameters":{"$undo":"', 1, true) ~= nil
 end
 
--- By root and task: its own mark, that of its run, and whether it is a compensation task.
+-- By root and task: its own mark, that of its run, whether it is a compensation task, and who else has submitted it.
 -- The tasks of a batch share most of their ancestors.
 local known = {}
 local function marks_at(root, id)
   local name = root .. ' ' .. id
   if not known[name] then
     local is_undo = is_compensation(id)
-    known[name] = { own = own_mark(root, id), run = not is_undo and run_mark(root, id), is_undo = is_undo }
+    known[name] = {
+      own = own_mark(root, id),
+      run = not is_undo and run_mark(root, id),
+      is_undo = is_undo,
+      shared_with = redis.call('HGET', KEY.task(id), TASK.shared_with),
+    }
   end
   return known[name]
 end
@@ -94,7 +99,24 @@ end
 -- A task records its parent and at most 64 more ancestors. Their records supply the rest.
 local MAX_PATH, MAX_EXTENSIONS = 65, 16
 
--- Walks up `path` until it finds a mark, a compensation task or the task `detached`. -> the mark | false
+local covering
+
+-- Whether another submitter of a task, whose own tree is not cancelled, relies on it.
+local function is_relied_on(at)
+  local submitters = at.shared_with
+  if submitters then
+    -- Also ends the search if tasks have submitted each other.
+    at.shared_with = false
+    for other in string.gmatch(submitters, '%S+') do
+      local root = redis.call('HGET', KEY.task(other), TASK.root) or split(other)
+      at.is_relied_on = at.is_relied_on or other == '*' or not covering(root, other)
+    end
+  end
+  return at.is_relied_on
+end
+
+-- Walks up `path` until it finds a mark, a compensation task, a task that another submitter relies on, or the task
+-- `detached`. -> the mark | false
 -- `own_root`: the root of the tasks, if it differs from that of the marks.
 local function along(root, path, detached, own_root)
   local walked = {}
@@ -108,7 +130,7 @@ local function along(root, path, detached, own_root)
       local at = marks_at(root, ids[i])
       if applies(at.own, own_root or root, walked) then return at.own end
       if applies(at.run, own_root or root, walked) then return at.run end
-      if at.is_undo or ids[i] == detached then return false end
+      if at.is_undo or ids[i] == detached or is_relied_on(at) then return false end
     end
     if #ids < MAX_PATH then break end
     local highest = HMGET(KEY.task(ids[1]), TASK.parent, TASK.ancestors)
@@ -118,7 +140,7 @@ local function along(root, path, detached, own_root)
 end
 
 -- -> the mark that covers a stored task | false
-local function covering(root, id)
+covering = function(root, id)
   local task = HMGET(KEY.task(id), TASK.parent, TASK.ancestors, TASK.detached, TASK.detached_ancestor, TASK.root)
   local own_root = task.root or split(id)
   return along(root, path_of(task) .. ' ' .. id, task.detached and id or task.detached_ancestor, own_root)
