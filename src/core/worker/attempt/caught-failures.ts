@@ -38,7 +38,7 @@ interface Failure extends Fallible {
 }
 
 /** A plain handler declares no classes, so those that this process has seen are shared. */
-const classes = new ErrorClasses();
+const classes = new ErrorClasses([], true);
 const classOf = (error: unknown): string | undefined => Object(error).constructor?.name;
 
 export class CaughtFailures {

@@ -12,7 +12,7 @@ import type { Emitter } from '../../emitter.js';
 import { LeaseLost } from '../../queue/task/errors.js';
 import { MAX_CALLS } from '../../queue/task/rules/reserved-keys.js';
 import type { EffectStore, OnceAnswer } from '../../tasks/effects/store.js';
-import { decodeValue, encodeValue, type Stored } from '../../workflows/engine/values.js';
+import { decodeValue, encodeEffect, type Stored } from '../../workflows/engine/values.js';
 import type { SavedFiles } from '../../workflows/histories/saved-files.js';
 import type { Workspace } from '../workspace/workspace.js';
 import { awaitSiblings } from './siblings.js';
@@ -182,7 +182,7 @@ const TYPED = ' ';
 const BLOB = '@';
 
 function encode(value: unknown, what: string): string {
-  const encoded = encodeValue(value, what);
+  const encoded = encodeEffect(value, what);
   // Undefined fields are common, and agents of the first release must be able to read such a result.
   if (encoded.types?.every(([, type]) => type === 'fields') ?? true) return JSON.stringify(encoded.output ?? null);
   return TYPED + JSON.stringify(encoded);

@@ -102,6 +102,18 @@ export function renewKey(history: History, name: string, renewsKeys: boolean | u
   return isUndeclared ? Promise.reject(ReplayUndeclared(history.workflow.type, name)) : undefined;
 }
 
+/**
+ * Call before a task is submitted again. Throws REPLAY_UNDECLARED if a later step would be refused unless this task
+ * has another result, since the task would then have been repeated in vain.
+ */
+export function checkLaterKeys(history: History, name: string, renewsKeys: boolean | undefined): void {
+  const { compensation, repeats } = history.progress;
+  const { repeating } = compensation.followers;
+  if (renewsKeys !== undefined || !repeating.includes(name)) return;
+  const refused = repeating.find((each) => ['step', 'vote'].includes(repeats.earlierEnds.get(each)?.at(-1)?.kind ?? ''));
+  if (refused !== undefined) throw ReplayUndeclared(history.workflow.type, refused);
+}
+
 /** Reverts the fields that the updates at these positions changed, so that a change is not applied twice. */
 async function stateWithout({ client, signal }: Host, { workflow }: History, updates: ReadonlySet<number>) {
   const { instance } = client;

@@ -24,7 +24,7 @@ import type { FollowedTasks } from './followed-tasks.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
 import { recordLapse } from './lapses.js';
-import { renewKey } from './outdated.js';
+import { checkLaterKeys, renewKey } from './outdated.js';
 import type { ApprovalStep, LockStep, TaskStep, VoteStep, WaitStep } from './step.js';
 import type { TaskView } from './task-view.js';
 
@@ -70,6 +70,7 @@ export class Registrar {
     const { history } = this.#deps;
     const { name, limit } = step;
     if (step.kind === 'vote') await renewKey(history, name, this.#deps.renewsKeys);
+    if (step.kind === 'task') checkLaterKeys(history, name, this.#deps.renewsKeys);
     const replaces = history.progress.steps.has(name) || history.progress.waits.has(name);
     const [terms, format1] = await Promise.all([
       this.#termsOf(step, replaces),

@@ -91,7 +91,7 @@ interface AskedStep {
 
 /** Returns a new promise each time, since a shared promise would keep all of its subscribers in memory. */
 export const never = (): Promise<never> => new Promise(() => undefined);
-const NO_CLASSES = new ErrorClasses();
+const NO_CLASSES = new ErrorClasses([], true);
 
 export class StepRunner {
   readonly activity: Activity;
@@ -115,11 +115,9 @@ export class StepRunner {
   readonly #replay: ReplayTracker | undefined;
   readonly #failures = new Failures();
   readonly #asked = new Map<string, AskedStep>();
-  /**
-   * The errors that step code threw in this attempt. The workflow gets the original, which may hold more than was
-   * stored.
-   */
+  /** The errors that step code threw in this attempt. They may hold more than was stored. */
   readonly #thrown = new Map<string, unknown>();
+  readonly #originals = new WeakMap<object, unknown>();
   /** The steps that the code of a step, of once() or of a graph's node has begun. That code must be able to finish. */
   readonly #enclosed = new Set<string>();
   /** The steps of a plain handler whose code has received the interruption. Their ends are not recorded. */
@@ -238,12 +236,28 @@ export class StepRunner {
       if (entry.error === undefined) return this.#trial?.watch ? this.#trial.watch(step, entry) : step.read(entry);
       const { name } = entry;
       step.onFailed?.();
-      const error = this.#thrown.has(name) ? this.#thrown.get(name) : errorOf(entry, this.#classes);
+      const error = this.#errorFor(step, entry);
       this.#failures.add(name, error);
       throw error;
     };
     this.#host.calls.graph?.waitFor(ended);
     return ended.then(read, this.disturb);
+  }
+
+  /** The code of a workflow gets the recorded copy in every run, so that it takes the same branch as its replays. */
+  #errorFor(step: Step, entry: StepEntry): unknown {
+    if (!this.#thrown.has(entry.name)) return errorOf(entry, this.#classes);
+    const original = this.#thrown.get(entry.name);
+    const isOfApplication = step.kind === 'step' && step.role === undefined && step.isBookkeeping !== true;
+    if (this.#workflow === undefined || !isOfApplication || this.#host.turn !== undefined) return original;
+    const copy = errorOf(entry, this.#classes);
+    if (typeof copy === 'object' && copy !== null) this.#originals.set(copy, original);
+    return copy;
+  }
+
+  /** The error that a step has thrown, for its copy. Otherwise the value itself. */
+  originalOf(error: unknown): unknown {
+    return this.#originals.get(Object(error)) ?? error;
   }
 
   /**
@@ -682,7 +696,7 @@ export class StepRunner {
     const steps = seen.filter((name) => !progress.isFinal(name));
     if (steps.length === 0) return;
     this.#history.append([encodeNote('steps', steps)]).catch(this.#deps.interrupt);
-    for (const name of steps) this.#classes.warnIfUndeclared(this.#failures.errorOf(name), this.#host.log);
+    for (const name of steps) this.#classes.warnIfUndeclared(this.originalOf(this.#failures.errorOf(name)), this.#host.log);
   }
 
   #failure(name: string, error: unknown): StepEnd {

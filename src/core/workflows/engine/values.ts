@@ -5,6 +5,7 @@ import { types as is } from 'node:util';
 import { ResultNotJson } from '../../../base/errors/errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { errorMessage, propertyOf } from '../../../base/errors/record.js';
+import { NonRetryableError, RateLimitedError, RetryAfterError } from '../../../base/errors/retry-errors.js';
 import {
   atPath,
   codeLoss,
@@ -77,13 +78,16 @@ type Collection = unknown[] | Map<unknown, unknown> | Set<unknown> | NodeJS.Type
 /** The error classes of a workflow by name, so that `instanceof` holds for a decoded error. */
 export class ErrorClasses {
   readonly #declared: ReadonlyMap<string, object>;
-  /** Classes whose errors steps have thrown in this process. */
-  readonly #seen = new Map<string, object>();
+  /** Classes whose errors were thrown in this process. */
+  readonly #seen: Map<string, object> | undefined;
   readonly #warned = new Set<string>();
 
-  constructor(declared: readonly ErrorClass[] = []) {
-    const all = [...BUILT_IN, DOMException, MusterError, ...declared];
+  /** `learns`: for a plain handler, which declares no classes. A workflow must not depend on what its process has seen. */
+  constructor(declared: readonly ErrorClass[] = [], learns = false) {
+    const own = [MusterError, NonRetryableError, RetryAfterError, RateLimitedError];
+    const all = [...BUILT_IN, DOMException, ...own, ...declared];
     this.#declared = new Map(all.map(({ name, prototype }) => [name, prototype]));
+    this.#seen = learns ? new Map() : undefined;
   }
 
   /** The names of the classes of an error, the most specific first. */
@@ -93,13 +97,13 @@ export class ErrorClasses {
       const name = classNameOf(at);
       if (name === undefined) continue;
       names.push(name);
-      this.#seen.set(name, at);
+      this.#seen?.set(name, at);
     }
     return names;
   }
 
   prototypeOf(names: readonly string[]): object | undefined {
-    return names.map((name) => this.#declared.get(name) ?? this.#seen.get(name)).find(Boolean);
+    return names.map((name) => this.#declared.get(name) ?? this.#seen?.get(name)).find(Boolean);
   }
 
   /** Whether the value is an instance of a declared class. */
@@ -107,13 +111,13 @@ export class ErrorClasses {
     return prototypesOf(value).some((at) => this.#declared.get(classNameOf(at) ?? '') === at);
   }
 
-  /** Warns once for each class that another process could not restore. */
+  /** Warns once for each class that the code does not get. */
   warnIfUndeclared(error: unknown, log: Log): void {
     const name = typeof error === 'object' && !Array.isArray(error) ? classNameOf(error) : undefined;
     if (name === undefined || this.#declared.has(name) || this.#warned.has(name)) return;
     this.#warned.add(name);
     log.warn(
-      `The workflow caught a ${name}. If it tests for that class with instanceof, add it to the option 'errors' of workflow(): another agent could not restore it`,
+      `The workflow caught a ${name}. If it tests for that class with instanceof, add it to the option 'errors' of workflow(): the code gets a recorded copy, which lacks that class`,
     );
   }
 }
@@ -160,6 +164,19 @@ export function encodeValue(value: unknown, what: string): EncodedValue {
   }
 }
 
+/**
+ * encodeValue() for the result of an effect, which the code often does not read. A part that cannot be stored is recorded
+ * as such, and its copy throws RESULT_NOT_JSON when it is read.
+ */
+export function encodeEffect(value: unknown, what: string): EncodedValue {
+  try {
+    return encodeValue(value, what);
+  } catch (error) {
+    if (value instanceof Unstorable) throw error;
+    return new Encoder({ isStrict: true, unreadableAs: what }).encode(value);
+  }
+}
+
 /** What can be stored of a result that encodeValue() refuses, for the `undo` of its step. Never throws. */
 export function encodePartially(value: unknown): EncodedValue {
   if (value instanceof Unstorable) return { output: value.part };
@@ -183,7 +200,15 @@ function isPlainJson(value: unknown, depth: number): boolean {
   return Object.values(value).every((field) => isPlainJson(field, depth + 1));
 }
 
+interface EncoderOptions {
+  readonly isStrict: boolean;
+  readonly classes?: ErrorClasses;
+  /** With `isStrict`: a part that cannot be stored becomes unreadable, with an error that begins with this. */
+  readonly unreadableAs?: string;
+}
+
 class Encoder {
+  readonly #unreadableAs: string | undefined;
   /** Set: the value was thrown. */
   readonly #classes: ErrorClasses | undefined;
   /** Inner values come first, so that they are decoded before their containers. */
@@ -195,7 +220,8 @@ class Encoder {
   /** Inside an instance of a class, functions are methods rather than data. */
   #isInInstance = false;
 
-  constructor({ isStrict, classes }: { readonly isStrict: boolean; readonly classes?: ErrorClasses }) {
+  constructor({ isStrict, classes, unreadableAs }: EncoderOptions) {
+    this.#unreadableAs = unreadableAs;
     this.#classes = classes;
     this.#isStrict = isStrict;
     this.#budget = isStrict ? Number.POSITIVE_INFINITY : MAX_FIELD_VALUES;
@@ -207,6 +233,23 @@ class Encoder {
   }
 
   #value(value: unknown, path: Path): unknown {
+    if (this.#unreadableAs === undefined) return this.#readable(value, path);
+    const typed = this.#types.length;
+    try {
+      return this.#readable(value, path);
+    } catch (error) {
+      this.#types.length = typed;
+      // The plain fields of an instance remain, since the `undo` of its step may need one, such as an id.
+      const own = typeof value === 'object' && !this.#ancestors.has(value!) ? Object.getOwnPropertyDescriptors(value) : {};
+      const fields = Object.entries(own as PropertyDescriptorMap)
+        .filter(([, field]) => field.enumerable && typeof field.value !== 'object' && isPlainJson(field.value, 0))
+        .map(([name, field]) => [name, field.value]);
+      const stored: Unreadable = { what: this.#unreadableAs, why: errorMessage(error), fields: Object.fromEntries(fields) };
+      return this.#typed(path, 'unreadable', stored);
+    }
+  }
+
+  #readable(value: unknown, path: Path): unknown {
     this.#budget -= 1;
     const isCode = typeof value === 'function' || typeof value === 'symbol';
     if (isCode && !this.#isInInstance) this.#refuse(path, codeLoss(value));
@@ -339,6 +382,25 @@ class Encoder {
   }
 }
 
+interface Unreadable {
+  readonly what: string;
+  readonly why: string;
+  readonly fields: Record<string, unknown>;
+}
+
+function unreadable({ what, why, fields }: Unreadable): object {
+  const refuse = (): never => {
+    throw ResultNotJson(what, why);
+  };
+  return new Proxy(fields, {
+    // A promise reads `then` of the value that it is resolved with.
+    get: (_, name) => (Object.hasOwn(fields, name) ? fields[name as string] : name === 'then' ? undefined : refuse()),
+    has: refuse,
+    ownKeys: refuse,
+    getPrototypeOf: refuse,
+  });
+}
+
 interface StoredError {
   readonly classes: readonly string[];
   /** Getters that are not among the properties returned undefined, or a value that could not be stored. */
@@ -385,6 +447,8 @@ function decoded(type: string, value: never, classes: ErrorClasses | undefined):
       return new Headers(value);
     case 'url':
       return new URL(value);
+    case 'unreadable':
+      return unreadable(value);
     case 'instance':
       return restored({}, value, classes);
     default:

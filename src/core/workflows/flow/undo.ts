@@ -15,7 +15,7 @@ import { requireWholeHistory } from '../engine/lost-steps.js';
 import { throughOutages } from '../engine/outage.js';
 import { defersTask, type Ran } from '../engine/run-code.js';
 import type { StepEnd } from '../engine/step.js';
-import { encodePartially, encodeValue } from '../engine/values.js';
+import { encodeEffect, encodePartially } from '../engine/values.js';
 import { taskEnd } from '../engine/waits.js';
 import { CannotUndo, UndoIncomplete } from '../histories/errors.js';
 import type { Numbered, StepEntry, WaitEntry } from '../histories/history.js';
@@ -277,7 +277,7 @@ class Compensation {
 /** A step whose result cannot be stored has failed, but it has taken effect too. */
 export function undoableEnd(name: string, result: unknown): StepEnd {
   try {
-    return { ...encodeValue(result, `The result of step '${name}'`), undo: true };
+    return { ...encodeEffect(result, `The result of step '${name}'`), undo: true };
   } catch (error) {
     return { ...failedWith(error), ...encodePartially(result), undo: true };
   }

@@ -51,6 +51,11 @@ export class Followers {
       }
   }
 
+  /** The steps that had ended, have not begun again, and get the same values so far. */
+  get repeating(): string[] {
+    return [...this.#ended].filter((name) => !this.#changed.has(name));
+  }
+
   /** `renewsKeys`: the workflow's option. */
   needsNewKey(name: string, renewsKeys: boolean): boolean {
     return this.#changed.has(name) || (renewsKeys && this.#ended.has(name));
