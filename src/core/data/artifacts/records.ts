@@ -2,7 +2,7 @@
 // They are therefore fenced by the attempt's token, and deleted with the task. The latest record of a name counts.
 import { NotSupported } from '../../../base/errors/errors.js';
 import { LeaseLost, TaskNotFound } from '../../queue/task/errors.js';
-import { ARTIFACT, MAX_CALLS } from '../../queue/task/rules/reserved-keys.js';
+import { ARTIFACT, MAX_ARTIFACTS } from '../../queue/task/rules/reserved-keys.js';
 import type { EffectStore } from '../../tasks/effects/store.js';
 import type { Artifact } from './contract.js';
 
@@ -43,11 +43,11 @@ export async function appendRecord(
 
 /** The record that already has this number, if any. Otherwise stores `text`. */
 async function atNumber(tasks: EffectStore, id: string, token: number, number: number, text?: string) {
-  const answer = await tasks.once(id, token, ARTIFACT + number, text);
-  if (answer.outcome === 'stale') throw LeaseLost(id);
-  if (answer.outcome === 'full')
+  const answer = number > MAX_ARTIFACTS ? undefined : await tasks.once(id, token, ARTIFACT + number, text);
+  if (answer?.outcome === 'stale') throw LeaseLost(id);
+  if (answer === undefined || answer.outcome === 'full')
     throw NotSupported(
-      `Task '${id}' has reached its limit of ${MAX_CALLS} artifacts and once() keys, so the artifact was not stored`,
+      `Task '${id}' has reached its limit of ${MAX_ARTIFACTS} artifacts, or that of its recorded effects, so the artifact was not stored`,
       'Put several files into one archive, or divide the work among several tasks',
     );
   return answer.outcome === 'kept' ? answer.result : undefined;

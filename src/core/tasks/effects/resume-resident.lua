@@ -48,6 +48,6 @@ else
   outcome, attempt = resume()
 end
 policies.admit(BUDGET, ready)
-policies.admit_later()
+policies.flush()
 flush_notices()
 return { outcome or 'gone', attempt or 0, ready }

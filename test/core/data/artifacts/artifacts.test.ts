@@ -2,7 +2,7 @@
 import { createReadStream } from 'node:fs';
 import { Readable } from 'node:stream';
 import type { MemoryBlobStore } from '../../../../src/core/data/blobs/memory-store.js';
-import { MAX_EFFECTS } from '../../../../src/core/queue/task/rules/reserved-keys.js';
+import { MAX_ARTIFACTS } from '../../../../src/core/queue/task/rules/reserved-keys.js';
 import {
   type Artifact,
   agent,
@@ -115,12 +115,11 @@ it('refuses an artifact over the limit of a task before the upload, and one of a
   let ended: Context | undefined;
   const { id, result } = await run(async (context) => {
     ended = context;
-    for (let n = 0; n < MAX_EFFECTS - 150; n++) await context.once(`${n}`, () => n);
-    for (let n = 0; n < 150; n++) await context.artifact(`${n}`, 'a');
+    for (let n = 0; n < MAX_ARTIFACTS; n++) await context.artifact(`${n}`, 'a');
     return codeOf(context.artifact('more', 'a'));
   });
   expect(result).toBe('NOT_SUPPORTED');
   expect(await codeOf(ended!.artifact('late', 'a'))).toBe('LEASE_LOST');
-  expect(await client.artifacts.list(id)).toHaveLength(150);
-  expect(storedBlobs()).toBe(150);
+  expect(await client.artifacts.list(id)).toHaveLength(MAX_ARTIFACTS);
+  expect(storedBlobs()).toBe(MAX_ARTIFACTS);
 });

@@ -15,6 +15,7 @@ export const MAX_CALL_RECORDS = 3 * MAX_CALLS;
 
 /** The prefix of the effects that record artifacts. A number from 1 follows it. */
 export const ARTIFACT = '#artifact:';
+export const MAX_ARTIFACTS = 1000;
 
 /** The effect that holds the token of a single attempt whose handler has begun; see policies/single-attempt.ts. */
 export const BEGUN = '#begun';
