@@ -22,6 +22,7 @@ import { whileJoining } from '../../core/queue/deliver/agent-queues.js';
 import { TaskCancelled } from '../../core/queue/task/errors.js';
 import type { RegistryChange } from '../../core/registry/store.js';
 import { type AgentOptions, cardOf } from '../../core/worker/agent-options.js';
+import { MAX_WAITING } from '../../core/worker/attempt/slot-lender.js';
 import type { Offer } from '../../core/worker/capability.js';
 import type { Draining } from '../../core/worker/draining.js';
 import {
@@ -36,7 +37,6 @@ import { NOT_RENEWED } from '../../core/worker/lease/renewal.js';
 import type { Responder } from '../../core/worker/responder.js';
 import { Client } from '../client/client.js';
 import { openInstance } from '../client/connect.js';
-import { MAX_WAITING } from '../../core/worker/attempt/slot-lender.js';
 import { clientOfHandler } from '../client/of-handler.js';
 import { endOnSignal } from '../client/signals.js';
 import type { Instance } from '../instance.js';

@@ -78,7 +78,8 @@ export class ExactMatcher {
     const mayHaveTwins = steps.beganAtLevel02 && key === undefined;
     // A workflow repeats its calls in their order, which then tells the conversations apart.
     const isNumbered = this.#records.isDeterministic;
-    if (isSecond && !isSample && !isNumbered && !mayHaveTwins && !this.#hasFailed(first)) return this.#refuse(first, key);
+    if (isSecond && !isSample && !isNumbered && !mayHaveTwins && !this.#hasFailed(first))
+      return this.#refuse(first, key);
     const identity = digestOf([steps.capability, series.prefix, conversationId(prompt)]);
     const call = { series, request, prompt, identity, key };
     const resumed = this.#resume(call);

@@ -6,8 +6,8 @@
 import { z } from 'zod';
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
-import { digestOf } from '../../base/json/digest.js';
 import { agentOf } from '../../base/instances.js';
+import { digestOf } from '../../base/json/digest.js';
 import { taskId } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
 import { CallNotRepeatable, LeaseLost, Suspended } from '../../core/queue/task/errors.js';

@@ -12,6 +12,7 @@ import { Forbidden, Overloaded } from '../../base/errors/http-errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { agentOf } from '../../base/instances.js';
 import { forbiddenCapability } from '../../core/access/rules.js';
+import { neededCapabilities } from '../../core/policies/locks/lock-needs.js';
 import { heldTask } from '../../core/queue/attempt/claim.js';
 import { handBack } from '../../core/queue/attempt/settle.js';
 import { ClaimReplaced } from '../../core/queue/task/errors.js';
@@ -20,7 +21,6 @@ import { AgentNotFound, AgentReplaced } from '../../core/registry/errors.js';
 import { restoreAgentQueues } from '../../core/worker/intake/agent-queues.js';
 import { RoundRobin, sourcesOf } from '../../core/worker/intake/round-robin.js';
 import { HttpPoll, type HttpPollDeps, type PollOutcome } from './poll.js';
-import { neededCapabilities } from '../../core/policies/locks/lock-needs.js';
 import { SharedConsumers } from './shared-consumers.js';
 
 export interface ClaimRequest {

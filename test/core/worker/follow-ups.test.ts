@@ -1,10 +1,10 @@
 // A task that has completed blocks nothing through the tasks that it has submitted, and one tree's end spares the work
 // that others rely on.
 
-import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
 import { sleep } from '../../../src/base/time/clock.js';
 import { agent, type Context, capability } from '../../../src/index.js';
 import { ManualWorld } from '../../../src/interfaces/testing/index.js';
+import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
 
 const MINUTE = 60_000;
 
@@ -90,7 +90,7 @@ it('a replay submits again what the deadline has cancelled', async () => {
   const task = await world.client.submit('work', {}, { deadlineMs: 5000 });
   await world.advance(MINUTE);
   const letters = await world.until(DeadLetters.of(world.client.instance));
-  await world.until(letters.replay(await world.until(letters.show(task.id))));
+  await world.until(letters.replay({ filter: { task: task.id } }));
   expect(await outcomeOf(task)).toMatchObject({ status: 'completed' });
   expect(seen).toEqual(['built']);
 });

@@ -1,26 +1,92 @@
-// A key of a handler's wait stands for one piece of work.
-import { type Context, capability } from 'muster';
-import { offer, result, start, useManualWorld } from './manual-workflows.js';
+// Two calls in one run never share a result.
+import { type Context, capability, type Flow, workflow } from 'muster';
+import { sleep } from '../../../src/base/time/clock.js';
+import { offer, outcome, replay, result, start, stopAgents, useManualWorld, world } from './manual-workflows.js';
 
 useManualWorld();
 
-async function twice(call: (context: Context, n: number) => Promise<unknown>): Promise<unknown> {
-  const job = capability('job').handle(async (_, context) => [await call(context, 1), await call(context, 2)]);
-  await offer(
-    job,
-    capability('echo').handle((input) => input),
-  );
-  return result(await start('job'));
-}
-
-it.each<[string, (context: Context, n: number) => Promise<unknown>]>([
-  ['subtask', ({ subtask }, n) => subtask('a', 'echo', { n })],
-  ['subtasks', ({ subtasks }, n) => subtasks('a', 'echo', [{ n }])],
-  ['sleep', ({ sleep }) => sleep('a', 60_000)],
-])('refuses a key of %s() that would drop work', async (method, call) => {
-  await expect(twice(call)).rejects.toThrow(`Give each call its own key, such as context.${method}(`);
+const HOUR = 3_600_000;
+let count: number;
+beforeEach(() => {
+  count = 0;
 });
 
-it('gives an equal subtask the first result', async () => {
-  expect(await twice(({ subtask }) => subtask('a', 'echo', { n: 1 }))).toEqual([{ n: 1 }, { n: 1 }]);
+const counter = capability('count').handle(() => ++count);
+type Call = (context: Context, n: number) => Promise<unknown>;
+
+async function twice(call: Call): Promise<string> {
+  const job = capability('job').handle(async (_, context) => [await call(context, 1), await call(context, 2)]);
+  await offer(job, counter);
+  return start('job');
+}
+
+describe('a plain handler', () => {
+  it.each<[string, Call]>([
+    ['subtask', ({ subtask }, n) => subtask('a', 'count', { n })],
+    ['subtasks', ({ subtasks }, n) => subtasks('a', 'count', [{ n }])],
+    ['once', ({ once }) => once('a', () => ++count)],
+    ['once', ({ once }) => Promise.all([1, 2].map(() => once('a', () => ++count)))],
+  ])('is refused a key of %s() that its retry could confuse, also in a replay', async (method, call) => {
+    const id = await twice(call);
+    await expect(result(id)).rejects.toThrow(`such as context.${method}(`);
+    await world.advance(5000);
+    await replay(id);
+    expect([(await outcome(id)).error?.code, count]).toEqual(['INVALID_INPUT', 1]);
+  });
+
+  it('is refused a second use of an approval that was granted', async () => {
+    const id = await twice(({ approval }) => approval('a'));
+    await world.client.approve(id);
+    expect((await outcome(id)).error?.code).toBe('INVALID_INPUT');
+  });
+
+  it('asks again after a refusal', async () => {
+    const id = await twice(({ approval }) => approval('a'));
+    await world.client.refuse(id);
+    await world.advance(5000);
+    await world.client.approve(id);
+    expect(await result(id)).toEqual([false, true]);
+  });
+
+  it('polls with equal subtasks and sleeps', async () => {
+    const began = world.clock.now();
+    const id = await twice(({ sleep, subtask }) => sleep('a', 60_000).then(() => subtask('a', 'count')));
+    expect(await result(id)).toEqual([1, 2]);
+    expect(world.clock.now() - began).toBeGreaterThanOrEqual(120_000);
+  });
+
+  it('joins a once() that is still running', async () => {
+    const pay = () => sleep(world.clock, 5000).then(() => ++count);
+    const id = await twice(({ once }, n) => Promise.race([once('a', pay), sleep(world.clock, n * 3000)]));
+    expect(await result(id)).toEqual([null, 1]);
+  });
+
+  it('may have a long key', async () => {
+    expect(await result(await twice(({ once }, n) => once('x'.repeat(200) + n, () => ++count)))).toEqual([1, 2]);
+  });
+});
+
+it.each<[string, (flow: Flow, n: number) => Promise<unknown>]>([
+  ['steps', (flow) => flow.step('a', () => ++count)],
+  ['steps with a long name', (flow) => flow.step('a'.repeat(200), () => ++count)],
+  ['steps beside a name that looks numbered', (flow, n) => flow.step(n === 1 ? 'a (2)' : 'a', () => ++count)],
+  ['tasks', (flow) => flow.task('a', 'count')],
+  ['subtasks', (flow, n) => flow.context.subtask('a', 'count', { n })],
+  ['effects', (flow) => flow.context.once('a', () => ++count)],
+])('a workflow numbers its %s alike in every replay', async (_, call) => {
+  const job = workflow('job', async (_, flow) => {
+    const seen = [];
+    for (const n of [1, 2, 3]) {
+      seen.push(await call(flow, n));
+      await flow.sleep('pause', HOUR);
+    }
+    return seen;
+  });
+  await offer(job, counter);
+  const id = await start('job');
+  await world.advance(1.5 * HOUR);
+  await stopAgents();
+  await offer(job, counter);
+  await world.advance(2 * HOUR);
+  expect(await result(id)).toEqual([1, 2, 3]);
 });

@@ -106,7 +106,8 @@ export async function claimTask(
   let task = read;
   /** An earlier claim got no response, so the store may have granted it. */
   let isAnswerLost = false;
-  const startsWhenStored = claimer.nonce === undefined && claimer.shelves !== true && mayStartWhenStored(task, delivery.message);
+  const startsWhenStored =
+    claimer.nonce === undefined && claimer.shelves !== true && mayStartWhenStored(task, delivery.message);
   /** Redis probably lacks the task. Otherwise a claim is cheaper, since it does not send the body. */
   let storesFirst = startsWhenStored && deps.arrivalOrder.isAheadOfManager;
   for (;;) {

@@ -199,7 +199,9 @@ export const taskKeys = {
 
 /** The kernel's fields of a task. core/policies/keys.ts adds those of the policies. Its parameters are stored in its body, its output and error in its outcome. */
 export const queueFields = {
-  state: usual(text('s', 'blocked, scheduled, limited, ready, running, suspended, retrying, completed, dead or cancelled')),
+  state: usual(
+    text('s', 'blocked, scheduled, limited, ready, running, suspended, retrying, completed, dead or cancelled'),
+  ),
   capability: usual(text('c', 'capability required to run it')),
   moved_from: text('c0', 'its capability before each move, separated by spaces'),
   priority: usual(number('p', 'its class, 0 to 3')),
@@ -233,13 +235,15 @@ export const queueFields = {
   labels: json('lb', 'JSON of its labels, including inherited ones'),
   detached: flag('dt', '1: a cancellation from above stops at it'),
   expects_children: flag('ec', '1: a caller has named it as a parent before its first attempt'),
-  shared_with: text('shw', 'ids of the other tasks that have submitted it too, separated by spaces; *: a client, or many'),
+  shared_with: text(
+    'shw',
+    'ids of the other tasks that have submitted it too, separated by spaces; *: a client, or many',
+  ),
   detached_ancestor: text('da', 'nearest detached task above it'),
   untrusted: json('ut', 'JSON of its mark, if it is untrusted: the source, and the tasks that passed the mark on'),
-  defaults: usual(number(
-    'df',
-    '1 from its first attempt on. 0, or absent after that attempt: it began without the safe rules',
-  )),
+  defaults: usual(
+    number('df', '1 from its first attempt on. 0, or absent after that attempt: it began without the safe rules'),
+  ),
   digest: usual(text('dg', 'digest of the submission, to detect a repeat; standalone tasks only')),
   withheld_by: text('wh', 'for a ready task without a message: what it waits for, such as a pause or a breaker'),
   listed_in: usual(text('pl', 'the pick list in which it waits, instead of having a message')),
@@ -261,11 +265,16 @@ export const queueFields = {
   token: usual(number('k', 'token of its latest attempt; changes with an older token are rejected')),
   holder: usual(text('h', 'instance that runs it, or ran it last')),
   renewed_at: time('mr', 'ms when its bus-only agent last listed it or asked for it again'),
-  queued_for: usual(number(
-    'mq',
-    'attempt for which RabbitMQ has a message from its publisher, or from before a pause; 0: a confirm may follow',
-  )),
-  began_with: text('mb', 'for a bus-only agent: token of the attempt, and the copy of the message it started from, or "- -" until it asks for an assigned task'),
+  queued_for: usual(
+    number(
+      'mq',
+      'attempt for which RabbitMQ has a message from its publisher, or from before a pause; 0: a confirm may follow',
+    ),
+  ),
+  began_with: text(
+    'mb',
+    'for a bus-only agent: token of the attempt, and the copy of the message it started from, or "- -" until it asks for an assigned task',
+  ),
   failed_attempts: number('f', 'attempts that failed'),
   lost_attempts: number('l', 'attempts whose agent was lost'),
   failed_on: text('fo', 'the instances on which it has failed, the latest first and at most 8; a retry prefers others'),

@@ -2,11 +2,11 @@
 // interrupted releases, announces finished runs, and ends timed-out attempts.
 
 import { type Iteration, repeat, type Service } from '../../../base/async/service.js';
-import { attemptTimedOut } from '../task/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { type PendingWork, type WorkKind, whenPending } from '../../pending-work.js';
 import type { AttemptEnd } from '../attempt/rules/verdict.js';
 import type { SettleDeps } from '../attempt/settle.js';
+import { attemptTimedOut } from '../task/errors.js';
 import type { Expiring, Overdue } from './store.js';
 
 const INTERVAL_MS = 1000;

@@ -368,7 +368,9 @@ export function taskQueries(connection: TaskConnection) {
 
     token(id, holder, wanted = 'running', begun) {
       return query('token', async () => {
-        const names = [TASK.state, TASK.holder, TASK.token, TASK.began_with, TASK.resident].map((field) => field.stored);
+        const names = [TASK.state, TASK.holder, TASK.token, TASK.began_with, TASK.resident].map(
+          (field) => field.stored,
+        );
         const [stored, by, token, beganWith, resident] = await redis.hmget(keys.task(id), ...names);
         // Written by claim.lua as token, attempt and copy. A different token means an earlier attempt.
         const [of, attempt = ''] = (beganWith ?? '').split(' ');

@@ -90,7 +90,8 @@ export class Effects {
     act: (idempotencyKey: string) => T | Promise<T>,
     workspace?: Workspace,
   ): Promise<Stored<T>> {
-    if (typeof key !== 'string' || key === '') throw InvalidInput('The key of once()', 'it is not a string, or is empty');
+    if (typeof key !== 'string' || key === '')
+      throw InvalidInput('The key of once()', 'it is not a string, or is empty');
     const { id } = this.#deps;
     if (this.#isClosed && !enclosing.getStore()?.some((each) => each.startsWith(`${id}/`))) throw LeaseLost(id);
     const before = await this.#callStore(key);

@@ -96,7 +96,12 @@ export class Executor {
     this.runner = runner;
     this.#deps = deps;
     this.#offered = offered;
-    this.#lifetime = new Lifetime(deps.clock, offered.task, (ms, isExclusive) => this.#announceGrace(ms, isExclusive), () => this.#resources.effects?.isBusy === true);
+    this.#lifetime = new Lifetime(
+      deps.clock,
+      offered.task,
+      (ms, isExclusive) => this.#announceGrace(ms, isExclusive),
+      () => this.#resources.effects?.isBusy === true,
+    );
     this.attempt = new Attempt(deps, offered, this.#lifetime, this.#resources);
     this.attempt.caching = this;
   }

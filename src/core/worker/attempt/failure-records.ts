@@ -2,8 +2,8 @@
 // so a second record withdraws the first.
 
 import { digestOf } from '../../../base/json/digest.js';
-import { CALL } from '../../queue/task/rules/reserved-keys.js';
 import type { TaskLookup } from '../../queue/task/lookup.js';
+import { CALL } from '../../queue/task/rules/reserved-keys.js';
 import type { Task } from '../../tasks/contract.js';
 import type { EffectStore } from '../../tasks/effects/store.js';
 

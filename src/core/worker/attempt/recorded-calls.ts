@@ -346,7 +346,11 @@ export class RecordedCalls implements Calls {
     return found.outcome === 'kept' && JSON.parse(found.result) !== this.#deps.token;
   }
 
-  async #perform<T>({ record, retry, series, of }: Occurrence, spec: CallSpec, write: (call: Call) => Promise<T>): Promise<T> {
+  async #perform<T>(
+    { record, retry, series, of }: Occurrence,
+    spec: CallSpec,
+    write: (call: Call) => Promise<T>,
+  ): Promise<T> {
     const { id, token, tasks, handler } = this.#deps;
     const resultRecord = `${record}:result`;
     const after = this.#deps.reachedStep?.();

@@ -98,7 +98,10 @@ export class Residence {
     else await dispatchReleased(instance, answer).catch((error) => reportFailure(instance.emitter, 'dispatch', error));
     const offStop = hasSingleAttempt ? undefined : onAbort(attempt.stopping, () => this.#discard(stay, end));
     try {
-      const isRecalled = await Promise.race([stay.recalled.promise.then(() => true), stay.left.promise.then(() => false)]);
+      const isRecalled = await Promise.race([
+        stay.recalled.promise.then(() => true),
+        stay.left.promise.then(() => false),
+      ]);
       const resumed = isRecalled ? await this.#continue(stay) : undefined;
       if (resumed?.outcome === 'resumed' && !stay.hasLeft) {
         this.#stay = undefined;

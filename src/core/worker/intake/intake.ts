@@ -248,7 +248,11 @@ export class Intake {
     if (attempt !== undefined) attempt.caching?.recall();
     if (this.cache.recall(id) || attempt !== undefined) return;
     const instance = this.#instance;
-    inBackground(instance.emitter, 'drop a handler', resumeResident(instance, { id, holder: instance.id, action: 'drop' }));
+    inBackground(
+      instance.emitter,
+      'drop a handler',
+      resumeResident(instance, { id, holder: instance.id, action: 'drop' }),
+    );
   }
 
   /** Begins to read the queues. */

@@ -12,13 +12,13 @@ import { isRecording, isTracing, SpanSeries } from '../../../base/telemetry/trac
 import { sleep } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
 import { isLeftToOtherRelease } from '../../policies/releases/other-release.js';
-import { pickTask } from '../../queue/routing/pick.js';
-import type { PickKind } from '../../queue/routing/pick-lists.js';
 import { tenantLimitKey } from '../../ports/tenants/contract.js';
 import { type Claimer, claimTask, readTask } from '../../queue/attempt/claim.js';
 import type { ClaimedTask, TaskToClaim } from '../../queue/attempt/claimed.js';
 import { graceMsOf } from '../../queue/attempt/grace.js';
 import { dispatchReleased, hasReleased } from '../../queue/attempt/settle.js';
+import { pickTask } from '../../queue/routing/pick.js';
+import type { PickKind } from '../../queue/routing/pick-lists.js';
 import { LeaseLost } from '../../queue/task/errors.js';
 import { WORKFLOW_TAG } from '../../queue/task/rules/of-workflow.js';
 import { describeAttempt, processSpan } from '../../spans.js';

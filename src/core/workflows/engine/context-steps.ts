@@ -221,7 +221,8 @@ export class ContextSteps {
     const question = `${key} ${canonical(step.asked)}`;
     const wasDenied = questions.get(question);
     const number = (this.#requests.get(key)?.asked.indexOf(canonical(step.asked)) ?? 0) + 1;
-    const isRepeated = wasDenied !== undefined && !isOfLibrary(options) && !this.#isShared(`#approval ${number}:${key}`);
+    const isRepeated =
+      wasDenied !== undefined && !isOfLibrary(options) && !this.#isShared(`#approval ${number}:${key}`);
     if (isRepeated && !wasDenied && this.#deps.mayVary?.()) throw repeatedKey('approval', key);
     const keys = repetitions.getOrInsertComputed('approval', () => new Repetitions());
     const own = isRepeated || !keys.has(key) ? keys.next(key, MAX_KEY) : key;

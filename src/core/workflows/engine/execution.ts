@@ -340,7 +340,10 @@ export class Execution implements Engine {
     if (this.#host.signal.aborted) return;
     const resumption = this.#steps.awaitedResumption;
     if (resumption !== undefined) return this.#suspend({ kind: 'suspended', for: [resumption], keepsLocks: true });
-    await this.#history.append(this.#unreadNotes(), { status: 'completed', ended: { as: 'completed', at: this.now() } });
+    await this.#history.append(this.#unreadNotes(), {
+      status: 'completed',
+      ended: { as: 'completed', at: this.now() },
+    });
     if (this.#reporter === undefined) return;
     if (!(await reopenForLateMessage(this.#host, this.#history, this.#steps.asked))) this.#reporter.onCompleted();
   }

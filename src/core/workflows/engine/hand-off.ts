@@ -43,7 +43,10 @@ export class HandOffs {
         const now = execution.now();
         const answer = await requestHandOff(host, to, options, now, countCall, execution.rules);
         if (!('target' in answer) || answer.until === undefined || !host.isResident) return answer;
-        await untilAborted(host.reside({ kind: 'suspended', for: [answer.target], afterMs: answer.until - now }), host.signal);
+        await untilAborted(
+          host.reside({ kind: 'suspended', for: [answer.target], afterMs: answer.until - now }),
+          host.signal,
+        );
       }
     };
     const release = execution.hold();

@@ -110,7 +110,9 @@ export function checkLaterKeys(history: History, name: string, renewsKeys: boole
   const { compensation, repeats } = history.progress;
   const { repeating } = compensation.followers;
   if (renewsKeys !== undefined || !repeating.includes(name)) return;
-  const refused = repeating.find((each) => ['step', 'vote'].includes(repeats.earlierEnds.get(each)?.at(-1)?.kind ?? ''));
+  const refused = repeating.find((each) =>
+    ['step', 'vote'].includes(repeats.earlierEnds.get(each)?.at(-1)?.kind ?? ''),
+  );
   if (refused !== undefined) throw ReplayUndeclared(history.workflow.type, refused);
 }
 

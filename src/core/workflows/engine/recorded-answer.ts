@@ -18,7 +18,8 @@ export function recordedAnswerAdvice(id: string, progress: Progress, isWorkflow:
   const answer = lastAnswer(progress);
   if (answer === undefined) return undefined;
   const before = [...progress.steps.values()].findLast(
-    ({ name, number, error }) => number < answer.number && error === undefined && progress.roleOf(name) !== 'bookkeeping',
+    ({ name, number, error }) =>
+      number < answer.number && error === undefined && progress.roleOf(name) !== 'bookkeeping',
   );
   const remedy = isWorkflow
     ? `run 'muster workflow restore ${id} ${before?.number ?? 0}'`

@@ -696,7 +696,8 @@ export class StepRunner {
     const steps = seen.filter((name) => !progress.isFinal(name));
     if (steps.length === 0) return;
     this.#history.append([encodeNote('steps', steps)]).catch(this.#deps.interrupt);
-    for (const name of steps) this.#classes.warnIfUndeclared(this.originalOf(this.#failures.errorOf(name)), this.#host.log);
+    for (const name of steps)
+      this.#classes.warnIfUndeclared(this.originalOf(this.#failures.errorOf(name)), this.#host.log);
   }
 
   #failure(name: string, error: unknown): StepEnd {

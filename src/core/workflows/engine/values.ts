@@ -240,11 +240,16 @@ class Encoder {
     } catch (error) {
       this.#types.length = typed;
       // The plain fields of an instance remain, since the `undo` of its step may need one, such as an id.
-      const own = typeof value === 'object' && !this.#ancestors.has(value!) ? Object.getOwnPropertyDescriptors(value) : {};
+      const own =
+        typeof value === 'object' && !this.#ancestors.has(value!) ? Object.getOwnPropertyDescriptors(value) : {};
       const fields = Object.entries(own as PropertyDescriptorMap)
         .filter(([, field]) => field.enumerable && typeof field.value !== 'object' && isPlainJson(field.value, 0))
         .map(([name, field]) => [name, field.value]);
-      const stored: Unreadable = { what: this.#unreadableAs, why: errorMessage(error), fields: Object.fromEntries(fields) };
+      const stored: Unreadable = {
+        what: this.#unreadableAs,
+        why: errorMessage(error),
+        fields: Object.fromEntries(fields),
+      };
       return this.#typed(path, 'unreadable', stored);
     }
   }

@@ -123,7 +123,13 @@ export const claimTasks = route({
   async handle({ client, params: { agent_id }, body, principal, signal }) {
     const agents = httpAgentsOf(client.instance);
     const { wait_seconds, validate_input: validatesInput, needed_by: neededBy, ...rest } = body;
-    const request = { ...rest, validatesInput, neededBy, waitMs: wait_seconds * 1000, bound: allowedCapabilities(principal) };
+    const request = {
+      ...rest,
+      validatesInput,
+      neededBy,
+      waitMs: wait_seconds * 1000,
+      bound: allowedCapabilities(principal),
+    };
     const { holder, tasks } = await agents.claim(agent_id, request, signal);
     return { ...ok({ tasks }), onUndelivered: () => agents.giveBack(holder, tasks) };
   },

@@ -302,7 +302,11 @@ const kept = z.literal(true).optional().meta({
 const ended = z.enum(['suspended', 'handed_back', 'failed']).optional().meta({
   description: 'The attempt has ended in this way. Stop the code, and report nothing more.',
 });
-export type Ended = { readonly ended: NonNullable<z.output<typeof ended>>; readonly cached_bytes?: number; readonly resident?: true };
+export type Ended = {
+  readonly ended: NonNullable<z.output<typeof ended>>;
+  readonly cached_bytes?: number;
+  readonly resident?: true;
+};
 
 export const turnResponse = z.strictObject({
   ended,

@@ -3,9 +3,9 @@
 import { CLASSES } from '../../../base/bus/names.js';
 import { sum } from '../../../base/counts.js';
 import { joinGroups } from '../../../core/policies/backlog/groups.js';
+import type { Settlement } from '../../../core/queue/attempt/store.js';
 import type { PickKind } from '../../../core/queue/routing/pick-lists.js';
 import type { Openings } from '../../../core/queue/routing/store.js';
-import type { Settlement } from '../../../core/queue/attempt/store.js';
 import type { TaskCursor, TreePage, TreeQuery, TreeTask } from '../../../core/queue/task/lookup.js';
 import type { ReadyTask } from '../../../core/queue/task/store-types.js';
 import { isInPartitionOf } from '../../../core/queue/waits/rules/targets.js';
@@ -116,7 +116,8 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     settle: async (settlement) => router.of(settlement.id).settle(withoutOthers(settlement)),
     async countPicks(scope) {
       const all = await router.available((store) => store.countPicks(scope));
-      const total = (kind: PickKind) => CLASSES.map((priority) => sum(all.map(({ counts }) => counts[kind][priority]!)));
+      const total = (kind: PickKind) =>
+        CLASSES.map((priority) => sum(all.map(({ counts }) => counts[kind][priority]!)));
       const hasOverdueTimers = all.some((answer) => answer.hasOverdueTimers);
       return { counts: { started: total('started'), new: total('new') }, hasOverdueTimers };
     },

@@ -32,7 +32,8 @@ export class Messages {
   allUnread(steps: ReadonlyMap<string, StepEntry>): Numbered<MessageEntry>[] {
     const posted = [...this.#unread.values()].flatMap((messages) => [...messages.values()]);
     const lost = this.ignored.flatMap((name) => this.#posted.get(steps.get(name)?.message ?? 0) ?? []);
-    const isUnread = ({ topic }: MessageEntry): boolean => !hasReceived(steps.get(topic)) || this.ignored.includes(topic);
+    const isUnread = ({ topic }: MessageEntry): boolean =>
+      !hasReceived(steps.get(topic)) || this.ignored.includes(topic);
     return [...posted, ...lost, ...[...this.events.values()].filter(isUnread)];
   }
 
