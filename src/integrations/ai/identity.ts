@@ -12,6 +12,8 @@ export interface PromptDigests {
   readonly messages?: string;
   /** The whole request, and the models that may receive it. Older records have only the prompt. */
   readonly request?: string;
+  /** `request` as release 0.7 computed it, with the defaults of the schemas. Unset if they have none. */
+  readonly withDefaults?: string | undefined;
   readonly instructions?: string;
   /** The response format. */
   readonly format?: string;
@@ -31,7 +33,8 @@ export interface PromptDigests {
   readonly name?: string | undefined;
 }
 
-export type Digests = Required<Pick<PromptDigests, 'all' | 'messages' | 'request' | 'instructions' | 'format'>>;
+export type Digests = Required<Pick<PromptDigests, 'all' | 'messages' | 'request' | 'instructions' | 'format'>> &
+  Pick<PromptDigests, 'withDefaults'>;
 
 export const keyDigest = (key: string | undefined): string | undefined =>
   key === undefined ? undefined : digestOf({ key });
@@ -44,8 +47,8 @@ export const recordKey = (conversation: string, { all }: PromptDigests): string 
 export const conversationId = ({ keyed, uses, request, copies }: PromptDigests): string =>
   keyed === undefined ? `${request} ${copies}` : `${keyed} ${uses}`;
 
-export const isSameRequest = (recorded: PromptDigests, { all, request }: PromptDigests): boolean =>
-  recorded.request === undefined ? recorded.all === all : recorded.request === request;
+export const isSameRequest = (recorded: PromptDigests, { all, request, withDefaults }: PromptDigests): boolean =>
+  recorded.request === undefined ? recorded.all === all : [request, withDefaults].includes(recorded.request);
 
 /** Reads the prompt once. */
 export function digestsOf(request: ModelRequest, models: readonly Model[]): Digests {
@@ -54,13 +57,30 @@ export function digestsOf(request: ModelRequest, models: readonly Model[]): Dige
   const digest = (isIncluded: (message: Message) => boolean): string =>
     digestOfJson(`[${texts.filter((_, i) => isIncluded(prompt[i]!)).join(',')}]`);
   const all = digest(() => true);
+  const digestWith = (given: object): string => exactDigest([all, given, models.map(identityOf)]);
+  const hasDefaults = JSON.stringify([settings.tools, settings.responseFormat]).includes('"default":');
+  const schemas = hasDefaults && withoutDefaults({ tools: settings.tools, responseFormat: settings.responseFormat });
   return {
     all,
     messages: digest(({ role }) => role !== 'system'),
     instructions: digest(({ role }) => role === 'system'),
-    request: exactDigest([all, settings, models.map(identityOf)]),
-    format: digestOf(request.responseFormat ?? { type: 'text' }),
+    request: digestWith({ ...settings, ...schemas }),
+    ...(hasDefaults && { withDefaults: digestWith(settings) }),
+    format: digestOf((schemas || request).responseFormat ?? { type: 'text' }),
   };
+}
+
+/** A schema may generate a default, such as a UUID, each time that it is converted to JSON Schema. */
+function withoutDefaults<T>(schemas: T): T {
+  const properties = new WeakSet<object>();
+  return JSON.parse(
+    JSON.stringify(schemas, function (this: object, name, value) {
+      // The names of properties are not keywords.
+      if (properties.has(this)) return value;
+      if (name === 'properties' && typeof value === 'object' && value !== null) properties.add(value);
+      return name === 'default' ? undefined : value;
+    }),
+  );
 }
 
 /** Without what differs between generateText() and streamText(), and has no influence on the answer. */

@@ -69,7 +69,7 @@ describe.each([{ unique: { key: 'main' } }, { idempotencyKey: 'main' }])('a task
   it('survives the cancellation of the tree that has created it', async () => {
     const [first, second] = await submitTwo();
     await world.client.cancel(first);
-    expect(await outcomeOf(second)).toMatchObject({ status: 'completed' });
+    expect(await world.until(world.client.result(second))).toBe(1);
   });
 
   it('is cancelled with the last tree that needs it', async () => {

@@ -42,7 +42,7 @@ describe('a plain handler', () => {
 
   it('asks again after a refusal', async () => {
     const id = await twice(({ approval }) => approval('a'));
-    await world.client.refuse(id);
+    await world.client.refuse(id, { reason: 'not yet' });
     await world.advance(5000);
     await world.client.approve(id);
     expect(await result(id)).toEqual([false, true]);

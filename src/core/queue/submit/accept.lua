@@ -42,7 +42,8 @@ end
 -- Records that the submitter relies on an existing task, which then survives the cancellation of its own tree.
 local function share(id, submission)
   local MAX_LENGTH = 1000
-  local task, other = HMGET(KEY.task(id), TASK.parent, TASK.shared_with), submission.task.parent or '*'
+  local task = HMGET(KEY.task(id), TASK.parent, TASK.shared_with)
+  local other = submission.task.parent or '*'
   if not task.parent or task.parent == other or task.shared_with == '*' then return end
   if is_listed_in(task.shared_with, other, ' ') then return end
   local all = task.shared_with and task.shared_with .. ' ' .. other or other

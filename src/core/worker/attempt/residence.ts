@@ -90,7 +90,7 @@ export class Residence {
   async #reside(stay: Stay, end: Suspension): Promise<boolean> {
     const { attempt, lifetime, slot, residents, hasSingleAttempt } = this.#deps;
     const { instance } = attempt.client;
-    const forget = residents.add(attempt.id, attempt.capability, end.for);
+    const forget = residents.add(attempt.capability, end.for);
     const answer = await this.#deps.suspend(end);
     slot.leave();
     // The store then says what has become of the task.

@@ -4,6 +4,7 @@
 // Invariant: a capability stays open while a waiting handler needs one of its tasks, so the limit causes no deadlock.
 
 import { reportFailure } from '../../../base/async/service.js';
+import { NotSupported } from '../../../base/errors/errors.js';
 import { isMemoryShort } from '../../../base/process/memory-pressure.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
@@ -16,7 +17,6 @@ const SAMPLE_SIZE = 25;
 const MIN_FOR_MEMORY = 100;
 
 interface Resident {
-  readonly id: string;
   readonly capability: string;
   readonly targets: readonly string[];
 }
@@ -48,12 +48,14 @@ export class Residents {
   }
 
   /** Counts a handler until the returned function is called. */
-  add(id: string, capability: string, targets: readonly string[]): Cancel {
-    const resident = { id, capability, targets };
+  add(capability: string, targets: readonly string[]): Cancel {
+    const resident = { capability, targets };
     this.#all.add(resident);
     if (!this.#isChecking && this.#isFull) {
       this.#isChecking = true;
       this.#close(this.#capabilities());
+      const why = `${this.size} handlers wait in memory, so the agent takes no further tasks of ${capability} for now`;
+      reportFailure(this.#instance.emitter, 'take tasks', NotSupported(why, 'Make it a workflow, which waits without memory'));
       void this.#check();
     }
     return () => void this.#all.delete(resident);

@@ -59,6 +59,7 @@ export class HungAttempts {
       .filter(({ idleMs, cause }) => idleMs >= MIN_QUIET_MS && !isGated(cause))
       .map((wait) => ({ wait, by: new Set(blockersOf(wait, overdue, running)) }));
     const isHung = (attempt: Overdue): boolean =>
+      attempt.isOverrun === true ||
       nowMs - attempt.since >= LONG_QUIET_MS ||
       heldUp.some(({ wait, by }) => by.has(attempt) && (attempt.isUnusual || wait.priority === 0));
     return [...Map.groupBy(overdue.filter(isHung), ({ capability }) => capability)].map(([capability, attempts]) => ({
@@ -71,9 +72,10 @@ export class HungAttempts {
   async #overdue(stores: Stores, { nowMs, agents, running }: Seen): Promise<Overdue[]> {
     const holders = new Map(agents.map((agent) => [agent.instance, agent]));
     const quiet = running.quiet
-      .filter(({ instance, capability }) => isUnbounded(holders.get(instance), capability))
+      .filter(({ instance, capability, isOverrun }) => !isOverrun && isUnbounded(holders.get(instance), capability))
       .sort((a, b) => a.since - b.since);
-    const found: Overdue[][] = [];
+    const overruns = running.quiet.filter(({ isOverrun }) => isOverrun);
+    const found: Overdue[][] = [overruns.map((attempt) => ({ ...attempt, isUnusual: true }))];
     for (const [capability, attempts] of Map.groupBy(quiet, (attempt) => attempt.capability)) {
       const durations = await this.#durations(stores, capability, attempts[0]!.id, nowMs);
       const before = nowMs - Math.max(MIN_QUIET_MS, FACTOR * Math.max(...durations));

@@ -202,7 +202,7 @@ function stalled(waits: Waits, online: readonly AgentRecord[], work: Work): Need
   return {
     kind: 'stalled',
     title: `${list(free)} ${free.length === 1 ? 'has' : 'have'} free slots for ${capability}, but ${waitText(queuedIn(waits), work)}`,
-    note: `Read the log of ${free[0]}, and restart it if it is frozen. If RabbitMQ denies it access to the queues, add '${capability}' to its entry in agents.yaml and run 'muster access apply'. 'muster audit --repair' republishes lost messages.`,
+    note: `Read the log of ${free[0]}, and restart it if it is frozen. If too many handlers of ${capability} wait in its memory, make it a workflow. If RabbitMQ denies it access to the queues, add '${capability}' to its entry in agents.yaml and run 'muster access apply'. 'muster audit --repair' republishes lost messages.`,
     ...ofRoute(waits),
     command: 'muster doctor',
   };
@@ -219,7 +219,7 @@ function hungNeed({ capability, attempts, heldUp }: Hung, work: Work): Need {
   return {
     kind: 'hung',
     title: `${count(attempts.length, 'task')} of ${capability} ${attempts.length === 1 ? 'runs' : 'run'} without progress${behind}${urgent === 0 ? '' : ` (${urgent} at P0)`}`,
-    note: `If the handlers are hung, restart ${list(agents)} to run the tasks again, or cancel them. A handler with a timeout, or one that reports progress, is not listed.${rest}`,
+    note: `If the handlers are hung, restart ${list(agents)} to run the tasks again, or cancel them. A handler within its timeout, or one that reports progress, is not listed.${rest}`,
     since: isoTime(since),
     count: attempts.length,
     capability,

@@ -2,14 +2,14 @@
 -- Counts running tasks by capability, and lists those that have been quiet since a given time.
 --
 -- ARGV[4..]: that time in ms, then instances
--- Reply: {{capability, count}, ...}, {{id, capability, instance, ms since when it is quiet}, ...},
+-- Reply: {{capability, count}, ...}, {{id, capability, instance, ms since when it is quiet, 1 if it has timed out}, ...},
 --   {{instance, count}, ...}
 
 -- @include core/queue/task/common
 
 local before = tonumber(ARGV[4])
--- WAIT_NOTE in tasks/rules/wait-note.ts.
-local WAIT_NOTE = '^waits for '
+-- As in tasks/rules/wait-note.ts.
+local WAIT_NOTE, OVERRUN_NOTE = '^waits for ', 'has timed out, but its handler does not return'
 
 -- -> ms | nil: it has a timeout, or waits for a task or a lock
 local function quiet_since(task)
@@ -28,7 +28,13 @@ for i = 5, #ARGV do
     if task.capability then
       counts[task.capability] = (counts[task.capability] or 0) + 1
       local since = quiet_since(task)
-      if since and since <= before then quiet[#quiet + 1] = { id, task.capability, instance, since } end
+      -- The note outlasts its attempt.
+      local timed_out_at = task.progress_note == OVERRUN_NOTE and task.timeout and task.started_at + task.timeout
+      if timed_out_at and timed_out_at < now then
+        quiet[#quiet + 1] = { id, task.capability, instance, timed_out_at, 1 }
+      elseif since and since <= before then
+        quiet[#quiet + 1] = { id, task.capability, instance, since }
+      end
     end
   end
 end

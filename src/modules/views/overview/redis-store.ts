@@ -132,10 +132,11 @@ export class RedisOverviewStore implements OverviewStore {
     const quiet: QuietAttempt[] = [];
     for (const some of inBatches(instances, BATCH)) {
       const reply = await this.#run('countRunning', [before, ...some]);
-      const [rows, attempts, holders] = reply as [Count[], [string, string, string, number][], Count[]];
+      const [rows, attempts, holders] = reply as [Count[], [string, string, string, number, 1?][], Count[]];
       for (const [instance, count] of holders) held.set(instance, count);
       for (const [capability, count] of rows) addCount(counts, capability, count);
-      for (const [id, capability, instance, since] of attempts) quiet.push({ id, capability, instance, since });
+      for (const [id, capability, instance, since, isOverrun] of attempts)
+        quiet.push({ id, capability, instance, since, ...(isOverrun && { isOverrun: true }) });
     }
     return { counts, held, quiet };
   }

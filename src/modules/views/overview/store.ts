@@ -14,6 +14,8 @@ export interface QuietAttempt {
   readonly capability: string;
   readonly instance: string;
   readonly since: number;
+  /** Instead, it has timed out at that time, and its handler has not returned. */
+  readonly isOverrun?: true;
 }
 
 /** An unfinished task that probably crashes its agents. */
