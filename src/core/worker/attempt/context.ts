@@ -29,8 +29,8 @@ import type { Stored } from '../../workflows/engine/values.js';
 import type { OutcomeOptions, RecentOutcome } from '../outcomes/contract.js';
 
 /**
- * The second argument of a handler. Its waits, such as subtask(), sleep() and approval(), can suspend the task, after
- * which the handler runs again from the start. Read docs/guides/workflows.md before you use them.
+ * The second argument of a handler. Its waits, such as subtask(), sleep() and approval(), suspend the task, while
+ * the handler stays in memory. See docs/guides/handlers.md.
  */
 export interface Context {
   /** 'task': stored, and retried on failure. 'request': not stored, and the caller waits for the response. */
@@ -114,7 +114,9 @@ export interface Context {
    * the same in every attempt: pass it as the idempotency key to services that accept one. If `act` throws, nothing is
    * stored.
    *
-   * Limits: 1000 keys per task, 1 to 128 characters per key, and 64 KiB per value without a blob store. An oversized
+   * A plain handler's second call with a key that has succeeded rejects with INVALID_INPUT.
+   *
+   * Limits: 100,000 keys per task, and 64 KiB per value without a blob store. An oversized
    * value is rejected with NOT_SUPPORTED after its effect has run. Values are kept for the task's retention period, even
    * if the task is replayed. Rejects with LEASE_LOST if another attempt took over; the handler should then stop. In a
    * request, which has only one attempt, `act` simply runs.
@@ -124,10 +126,9 @@ export interface Context {
    * Submits a task, waits for it, and resolves to its result. Rejects like client.result() if the task fails. `key`
    * names the step within the calling task.
    *
-   * Waiting steps (subtask, subtasks, result, sleep and approval) hold no slot: after a second the attempt ends and the
-   * task is suspended. When the wait completes, the handler runs again from the start on any agent, as after a crash,
-   * and completed steps return their recorded results. The promise of a suspended wait never settles, so no `catch` or
-   * `finally` block runs for it. Put every side effect outside Muster in a step or in once().
+   * Waiting steps (subtask, subtasks, result, sleep and approval) hold no slot: after a second the task is suspended. A
+   * plain handler stays in memory, and continues when the wait completes. If its agent stops meanwhile, it starts again
+   * on another one, and completed steps return their recorded results.
    */
   subtask<In, Out, H, R>(
     this: void,

@@ -65,8 +65,8 @@ export interface Inbox<T> extends AsyncIterable<T> {
 }
 
 /**
- * The steps of a workflow. Each step has a name that is unique in the workflow, and completes once: when the workflow
- * is replayed, the step's result comes from the history. Code between steps must be deterministic, and may use
+ * The steps of a workflow. Each step has a name, which is numbered if a loop repeats it, and completes once: when the
+ * workflow is replayed, the step's result comes from the history. Code between steps must be deterministic, and may use
  * conditions, loops and Promise.all.
  */
 export interface Flow {
