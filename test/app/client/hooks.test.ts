@@ -91,9 +91,23 @@ describe('a middleware', () => {
     expect(first).toMatchObject({ kind, name, id: expect.any(String), attempt: 1, status: 'failed', error: refusal });
   });
 
+  it('sees one call of a plain handler that waits', async () => {
+    const { middleware, calls } = recorder();
+    const client = await start(
+      { middleware },
+      capability('wait').handle((_, context) => context.approval('go').then(String)),
+    );
+    const task = await client.submit('wait');
+    await eventually(
+      () => client.task(task.id),
+      ({ status }) => status === 'suspended',
+    );
+    await client.approve(task);
+    expect(await calls(1)).toMatchObject([{ status: 'completed', output: 'true', attempt: 1 }]);
+  });
+
   it.each([
-    capability('wait').handle((_, context) => context.approval('go').then(String)),
-    capability('wait').handle((_, context) => context.approval('go').then(String, () => 'swallowed')),
+    workflow('wait', (_, flow) => flow.approval('go').then(String, () => 'swallowed')),
     workflow('wait', async (_, flow) => String(await flow.approval('go'))),
   ])('tells a suspension from a failure: %#', async (offer) => {
     const { middleware, calls } = recorder();
@@ -112,10 +126,8 @@ describe('a middleware', () => {
     ]);
   });
 
-  it.each([
-    capability('wait').handle((_, context) => context.approval('go').then(String)),
-    workflow('wait', async (_, flow) => String(await flow.approval('go'))),
-  ])('cannot turn a suspension into a failure: %#', async (offer) => {
+  it('cannot turn a suspension into a failure', async () => {
+    const offer = workflow('wait', async (_, flow) => String(await flow.approval('go')));
     const { middleware, calls } = recorder();
     const strict: Middleware = async (_, next) => (await next()).status === 'completed' || fail();
     const client = await start({ middleware: [middleware, strict] }, offer);

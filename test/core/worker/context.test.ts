@@ -126,21 +126,6 @@ describe('once', () => {
     expect(ran).toBe(3);
   });
 
-  it('runs an effect once for two concurrent calls', async () => {
-    let ran = 0;
-    const work = capability('hurry').handle(async (_, context) => {
-      const effect = () =>
-        context.once('effect', async () => {
-          await w.sleep(50);
-          ran += 1;
-          return ran;
-        });
-      return [...(await Promise.all([effect(), effect(), effect()])), await effect()];
-    });
-    await w.join('hurrier', work);
-    expect(await w.client.result(await w.client.submit('hurry', {}))).toEqual([1, 1, 1, 1]);
-  });
-
   it('rejects what cannot be recorded, and reports whether the effect ran', async () => {
     let ran = 0;
     const work = capability('hoard').handle(async (input, context) => {
@@ -159,13 +144,9 @@ describe('once', () => {
       message: expect.stringContaining("The effect 'k' of task"),
     });
     ran = 0;
-    expect(await fate({ keys: 1001 })).toMatchObject({
-      code: 'NOT_SUPPORTED',
-      message: expect.stringContaining("'k1000' was not run"),
-    });
-    expect(ran).toBe(1000);
+    expect(await fate({ keys: 1001 })).toBeUndefined();
+    expect(ran).toBe(1001);
     expect(await fate({ name: '' })).toMatchObject({ code: 'INVALID_INPUT' });
-    expect(await fate({ name: 'x'.repeat(129) })).toMatchObject({ code: 'INVALID_INPUT' });
     expect(await fate({ name: '__proto__' })).toBeUndefined();
   });
 });

@@ -1,6 +1,7 @@
 // An attempt that has timed out or was cancelled excludes other tasks until its handler has returned. Its agent renews
 // the grace period meanwhile, so that ends only if the agent is gone.
 
+import { TimedOut } from '../../../base/errors/errors.js';
 import type { Task, TaskMessage } from '../../tasks/contract.js';
 import type { Grant } from '../task/store-types.js';
 import type { AttemptStore } from './store.js';
@@ -17,4 +18,11 @@ export async function endGraceOf(tasks: AttemptStore, task: Task, holder: string
 /** Undefined if the task excludes no other task, so that its attempt can end immediately. */
 export function graceMsOf(grant: Pick<Grant, 'limits'>, { limits, locks, order_key }: TaskMessage): number | undefined {
   return (grant.limits ?? limits ?? locks ?? order_key) === undefined ? undefined : GRACE_MS;
+}
+
+/** Nothing can stop a handler that ignores its signal, so the message does not say that it has stopped. */
+export function attemptTimedOut(id: string, timeoutMs: number): Error {
+  const error = TimedOut(`Task '${id}'`, timeoutMs);
+  error.message = `Task '${id}' took longer than its timeout of ${timeoutMs} ms. Its code may still be running.`;
+  return error;
 }

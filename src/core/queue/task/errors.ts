@@ -1,5 +1,4 @@
 // Errors of tasks and runs.
-import { TimedOut } from '../../../base/errors/errors.js';
 import { defineError } from '../../../base/errors/muster-error.js';
 
 export { TaskCancelled, TaskDead, WaitTimeout } from '../waits/errors.js';
@@ -163,10 +162,3 @@ export const TooManyDescendants = defineError(
   (root: string, limit: number) =>
     `${limit} tasks were already submitted on behalf of '${root}', which is the limit, so nothing was submitted. Check its handlers for an endless loop, or raise MUSTER_MAX_DESCENDANTS.`,
 );
-
-/** Nothing can stop a handler that ignores its signal, so the message does not say that it has stopped. */
-export function attemptTimedOut(id: string, timeoutMs: number): Error {
-  const error = TimedOut(`Task '${id}'`, timeoutMs);
-  error.message = `Task '${id}' took longer than its timeout of ${timeoutMs} ms. Its code may still be running.`;
-  return error;
-}

@@ -6,7 +6,7 @@ import { errorRecord } from '../../../base/errors/record.js';
 import { type PendingWork, type WorkKind, whenPending } from '../../pending-work.js';
 import type { AttemptEnd } from '../attempt/rules/verdict.js';
 import type { SettleDeps } from '../attempt/settle.js';
-import { attemptTimedOut } from '../task/errors.js';
+import { attemptTimedOut } from '../attempt/grace.js';
 import type { Expiring, Overdue } from './store.js';
 
 const INTERVAL_MS = 1000;

@@ -1,5 +1,6 @@
 // The Redis implementation of store.ts.
 
+import type { PriorityClass } from '../../../base/priority.js';
 import { jsonForLua, loadScript, type Reply } from '../../../base/redis/script.js';
 import { readyTasks } from '../../queue/task/answers.js';
 import type { TaskConnection } from '../../queue/task/connection.js';
@@ -74,8 +75,8 @@ export function redisEffects({ execute, batched }: TaskConnection) {
 
     async resumeResident({ id, token = 0, holder, action }) {
       const reply = await execute(scripts.resumeResident, [id, token, holder, action]);
-      const [outcome, attempt, ready] = reply as [ResidentAnswer['outcome'], number, Reply];
-      return { outcome, attempt, ready: readyTasks(ready) };
+      const [outcome, attempt, priority, ready] = reply as [ResidentAnswer['outcome'], number, PriorityClass, Reply];
+      return { outcome, attempt, priority, ready: readyTasks(ready) };
     },
 
     async follow({ reader, ids, cursor = '' }) {

@@ -5,7 +5,7 @@
 -- ARGV[4..]:
 --   id, token, holder
 --   action: "continue" | "end": the handler has ended, and needs no slots | "drop": the holder does not have the handler
--- Reply: {outcome, the number of the attempt | 0, {tasks that are now ready}}. See ResidentAnswer in store.ts
+-- Reply: {outcome, the number of the attempt | 0, the task's class, {tasks that are now ready}}. See ResidentAnswer in store.ts
 
 -- @include core/queue/task/prelude
 -- @lazy core/queue/waits/suspended
@@ -31,6 +31,8 @@ local function resume()
     if task.limit and not lazy.limits.retake(id, task.limit) then return 'busy' end
   end
   redis.call('SADD', KEY.held(holder), id)
+  -- A handoff whose wait has ended can no longer be answered.
+  if task.recalled and task.asks then redis.call('HDEL', KEY.task(id), TASK.asks) end
   lazy.suspended.stop_waiting(id, task)
   forget_targets(id, task)
   keeps_token[task], task.ready_at = true, NOW
@@ -50,4 +52,4 @@ end
 policies.admit(BUDGET, ready)
 policies.flush()
 flush_notices()
-return { outcome or 'gone', attempt or 0, ready }
+return { outcome or 'gone', attempt or 0, tonumber(task.priority) or 0, ready }

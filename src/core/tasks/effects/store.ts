@@ -1,5 +1,6 @@
 // The part of the task store that keeps what a handler needs across its attempts.
 
+import type { PriorityClass } from '../../../base/priority.js';
 import type { ReadyTask } from '../../queue/task/store-types.js';
 import type { TaskTimes } from '../../queue/waits/store.js';
 import type { TaskOutcome, TaskState } from '../contract.js';
@@ -148,6 +149,8 @@ export interface ResidentAnswer {
    */
   readonly outcome: 'resumed' | 'busy' | 'ended' | 'gone';
   readonly attempt: number;
+  /** An operator may have changed it during the wait. */
+  readonly priority: PriorityClass;
   /** The caller must dispatch these. */
   readonly ready: readonly ReadyTask[];
 }

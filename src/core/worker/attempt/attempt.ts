@@ -113,7 +113,8 @@ export class Attempt implements Context, Host {
   readonly agent: string;
   /** Names the submission until the attempt's span begins, and without an SDK. */
   traceparent: string;
-  readonly priority: Priority;
+  /** An operator may change it while the handler waits. */
+  priority: Priority;
   startedAt: number;
   readonly lockHolder: AttemptHolder;
   /** Set if this is the context of a workflow. */
@@ -224,13 +225,20 @@ export class Attempt implements Context, Host {
   get client(): Client {
     this.lockHolder.waitFor ??= this.lockWait;
     this.#client ??= this.#deps.clientFor(
-      withLiveMark({ ...originBelow(this.id, this.#task), mayDecide: this.mayDecide }, this),
+      this.#origin(),
       (id, wait, signal) => this.#waits.withClient(id, wait, signal),
       this.lockHolder,
       this.calls,
       this.#handlerCalls(),
     );
     return this.#client;
+  }
+
+  #origin(): Origin {
+    const origin = withLiveMark({ ...originBelow(this.id, this.#task), mayDecide: this.mayDecide }, this);
+    const first = origin.priority;
+    const priority = () => (toPriority(first) === this.priority ? first : this.priority);
+    return Object.defineProperty(origin, 'priority', { get: priority });
   }
 
   #handlerCalls(): HandlerCalls {

@@ -8,6 +8,7 @@ import { inBackground, reportFailure } from '../../../base/async/service.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { encodeResult } from '../../../base/json/encode.js';
 import { type HandlerCall, type Middleware, throughMiddleware } from '../../../base/middleware.js';
+import { PRIORITIES } from '../../../base/priority.js';
 import type { Cancel, Random } from '../../../base/time/clock.js';
 import { admitAttempt, needsAdmission } from '../../policies/before-handler.js';
 import { hasSingleAttempt } from '../../policies/single-attempt.js';
@@ -251,7 +252,10 @@ export class Executor {
         this.runner.onSuspended(end);
         return answer;
       },
-      onResumed: (attempt) => this.#onResumed({ ...task.grant, attempt, waitedMs: 0 }),
+      onResumed: ({ attempt, priority }) => {
+        this.attempt.priority = PRIORITIES[priority];
+        this.#onResumed({ ...task.grant, attempt, waitedMs: 0 });
+      },
     });
   }
 

@@ -35,7 +35,7 @@ export interface ResidenceDeps {
   readonly hasSingleAttempt: boolean;
   /** Stores the suspension. Never rejects. */
   readonly suspend: (end: Suspension) => Promise<SettleAnswer | 'abandoned'>;
-  readonly onResumed: (attempt: number) => void;
+  readonly onResumed: (resumed: ResidentAnswer) => void;
 }
 
 /** One wait in memory. */
@@ -105,7 +105,7 @@ export class Residence {
       const resumed = isRecalled ? await this.#continue(stay) : undefined;
       if (resumed?.outcome === 'resumed' && !stay.hasLeft) {
         this.#stay = undefined;
-        this.#deps.onResumed(resumed.attempt);
+        this.#deps.onResumed(resumed);
         stay.continued.resolve();
         return true;
       }
@@ -114,7 +114,7 @@ export class Residence {
       const isSettled = await stay.left.promise;
       const last = resumed?.outcome === 'resumed' ? resumed : await this.#ask(isSettled ? 'end' : 'drop');
       if (last.outcome !== 'resumed') return false;
-      this.#deps.onResumed(last.attempt);
+      this.#deps.onResumed(last);
       return true;
     } catch (error) {
       // The store resumes the task elsewhere when the lease of this agent has ended.

@@ -362,7 +362,7 @@ export class Execution implements Engine {
     if (this.#host.signal.aborted) return error;
     const notes = this.#unreadNotes();
     if (notes.length > 0) await this.#history.append(notes);
-    return this.#steps.originalOf(await this.#steps.endFailedAttempt(error, reported));
+    return this.#steps.endFailedAttempt(error, reported);
   }
 
   #unreadNotes(): Entry[] {

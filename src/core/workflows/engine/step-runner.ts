@@ -256,7 +256,7 @@ export class StepRunner {
   }
 
   /** The error that a step has thrown, for its copy. Otherwise the value itself. */
-  originalOf(error: unknown): unknown {
+  #originalOf(error: unknown): unknown {
     return this.#originals.get(Object(error)) ?? error;
   }
 
@@ -596,6 +596,7 @@ export class StepRunner {
       order: this.#host.order,
       asked: this.#asked,
       lastDelivered: this.#lastDelivered,
+      original: this.#originalOf(error),
       unusable: () => [...this.#unusable(error), ...(reported?.unusable ?? [])],
     });
   }
@@ -697,7 +698,7 @@ export class StepRunner {
     if (steps.length === 0) return;
     this.#history.append([encodeNote('steps', steps)]).catch(this.#deps.interrupt);
     for (const name of steps)
-      this.#classes.warnIfUndeclared(this.originalOf(this.#failures.errorOf(name)), this.#host.log);
+      this.#classes.warnIfUndeclared(this.#originalOf(this.#failures.errorOf(name)), this.#host.log);
   }
 
   #failure(name: string, error: unknown): StepEnd {
