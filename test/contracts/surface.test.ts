@@ -125,17 +125,18 @@ it('Redis keys and channels keep their names and types', () => {
   ]);
   const now = Object.fromEntries(all);
   // Only releases up to 0.4 wrote the keys `unplaced`, which expire within an hour. A channel stores nothing.
-  const retired = /^muster:(unplaced|instance:#counts):/;
+  // The sets `reserved` only repeated a field of their tasks, and were deleted when their agent left.
+  const retired = /^muster:(unplaced|reserved|instance:#counts):/;
   const changes = (before: unknown) => lost(before, now).filter((change) => !retired.test(change));
   expect(changesSinceReleases('redis', now, changes)).toEqual([]);
 });
 
 it('exchanges, queues and bindings keep their declarations, since RabbitMQ rejects different arguments', () => {
-  const { baseTopology, ladderTopology, feedTopology, capabilityTopology, capabilityReturns } = topology;
+  const { baseTopology, ladderTopology, feedTopology, capabilityTopology } = topology;
   const { inboxTopology, inboxReturns, instanceTopology } = topology;
   const parts = [
     ...[baseTopology, ladderTopology, feedTopology].map((part) => part('muster')),
-    ...[capabilityTopology, capabilityReturns].map((part) => part('muster', 'build')),
+    capabilityTopology('muster', 'build'),
     ...[inboxTopology, inboxReturns].map((part) => part('muster', 'ann')),
     instanceTopology('muster', 'ann-k3j9x2'),
   ];

@@ -74,9 +74,21 @@ export const taskKeys = {
     'waiters:#routes',
     'zset; name of a pick list -> ms when a manager serves it; the lists with entries, except those of agents that pick',
   ),
-  spare: key(
+  oldTombstones: key(
     'waiters:#spare',
-    'zset; "<task id> <attempt>", then " <deaths>" after a move -> ms when its message became obsolete, as the attempt started ahead of it or a backlog was repaired; until an agent drops that message, or for 30 days',
+    'zset; "<task id> <attempt>", then " <deaths>" after a move -> ms when its message became obsolete; written up to release 0.7, and expires after 30 days',
+  ),
+  tombstones: key(
+    (place: string) => `waiters:#tombstones:${place}`,
+    'zset per capability, and #copies for the ingest queue; digest of the id of a deleted task -> ms from which an empty queue proves that it has no message; until then',
+  ),
+  drained: key(
+    'waiters:#drained',
+    'hash; capability or #copies -> ms when its queues were last empty, or 0; while it has tombstones, and for one retention period',
+  ),
+  outOfTurn: key(
+    'waiters:#out-of-turn',
+    'zset; id of a published task that waits for a manager to store it in order -> ms when an agent last deferred it; 10 s',
   ),
   expiring: key(
     'waiters:#expiring',
@@ -299,6 +311,7 @@ export const queueFields = {
   risk: number('ri', 'for a task that needs approval: its risk, 0 to 1'),
   handoffs: number('hn', 'number of handoff requests'),
   handed_over: number('ho', 'number of completed handoffs'),
+  handed_from: text('hf', 'its capability before each handoff, separated by spaces'),
   asks: text('hq', 'number of the last handoff that requires acceptance, and the token of the requesting attempt'),
   due_at: time('du', 'ms when its latest retry is or was due'),
   emitted: flag('em', '1: an attempt has stored chunks'),

@@ -8,7 +8,6 @@
 -- Its reply: {"done", {tasks that are now ready}} | {"changed"} | {"expiring"}; see BacklogAnswer
 
 -- @include core/queue/task/prelude
--- @include core/queue/deliver/old-messages
 -- @include core/queue/graph/cancellation/as-selected
 -- @include core/queue/task/calls
 
@@ -23,7 +22,6 @@ local function move(given)
   if redis.call('GET', KEY.body(id)) ~= judged_body then return { 'changed' } end
   if can_expire(task) then return { 'expiring' } end
   if state == 'ready' and not task.listed_in or task.queued_for then
-    mark_spare(id, task)
     redis.call('HINCRBY', KEY.leftovers, task.capability, 1)
   end
 
