@@ -170,7 +170,7 @@ export function processSpan<T>(
   task: TracedTask,
   agent: TracedAgent,
   run: (traceparent: string | undefined) => T,
-  series?: SpanSeries,
+  { series, isWorkflow }: { readonly series?: SpanSeries; readonly isWorkflow?: boolean } = {},
 ): T {
   if (!isTracing()) return run(task.traceparent);
   const attributes = (): Attributes => ofAttempt(prefix, task, agent);
@@ -178,7 +178,7 @@ export function processSpan<T>(
     detached: true,
     extras: task.extras,
     series,
-    workflow: series && (task.workflowType ?? task.capability),
+    workflow: isWorkflow ? (task.workflowType ?? task.capability) : undefined,
   };
   return withSpan('consumer', `process ${queueOf(prefix, task)}`, task.traceparent, attributes, run, options);
 }

@@ -92,7 +92,7 @@ it('a completed session refuses claims, except those that the task which complet
     const session = context.client.sessions.at('slow');
     seen.push([await session.claim('why'), await session.release('why')]);
     await session.complete({ outcome: 'found' });
-    await context.sleep('cool down', 60_000);
+    if (context.attempt === 1) throw new Error('try again');
   });
   const ann = await agent('ann', investigate).start(client);
   await client.sessions.start('slow');

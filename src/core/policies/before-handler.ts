@@ -48,6 +48,17 @@ export async function admitAttempt(
   return end === undefined ? admission : { end: unstarted(end) };
 }
 
+/**
+ * admitAttempt() for a plain handler that continues after a wait in memory. Resolves to its end if a person has refused
+ * what it waited for. A handler that needs a further decision asks for it when it reaches the work.
+ */
+export async function refusalOfResident(...args: Parameters<typeof admitAttempt>): Promise<AttemptEnd | undefined> {
+  const admission = await admitAttempt(...args);
+  return 'end' in admission && admission.end !== 'cancelled' && admission.end.kind === 'failed'
+    ? admission.end
+    : undefined;
+}
+
 async function admitByPolicies(
   instance: CoreInstance,
   task: Claimed,

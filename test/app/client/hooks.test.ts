@@ -100,7 +100,7 @@ describe('a middleware', () => {
     const task = await client.submit('wait');
     await eventually(
       () => client.task(task.id),
-      ({ status }) => status === 'suspended',
+      (found) => found?.status === 'suspended',
     );
     await client.approve(task);
     expect(await calls(1)).toMatchObject([{ status: 'completed', output: 'true', attempt: 1 }]);

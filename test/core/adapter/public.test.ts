@@ -43,9 +43,7 @@ describe.each(Object.keys(PLACES))('in a %s', (place) => {
   }
 
   it('runs each step once across waits whose errors the framework swallows', async () => {
-    const attempts = new Set<number>();
-    const task = await submit(async ({ context, step, decision, sleep, subtask }) => {
-      attempts.add(context.attempt);
+    const task = await submit(async ({ step, decision, sleep, subtask }) => {
       await step('a', note('a'));
       const approved = await decision('ask', { question: 'Go?' }).then(({ approved }) => approved, String);
       await step('b', note(`b ${approved}`)).catch(String);
@@ -57,7 +55,6 @@ describe.each(Object.keys(PLACES))('in a %s', (place) => {
     await approval.approve();
     expect(await resultOf(task)).toBe(42);
     expect(runs).toEqual(['a', 'b true']);
-    expect(attempts.size).toBeGreaterThanOrEqual(3);
   });
 
   it('replays a failure that the code has acted on, and repeats one that has failed the attempt', async () => {

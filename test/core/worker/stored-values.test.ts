@@ -61,14 +61,20 @@ it.each([...LOST_EVERYWHERE, ...LOST_IN_JSON])('refuses an input, event or resul
   await expect(world.until(world.client.request('any', 'plain', {}))).rejects.toThrow(`found.0: ${why}`);
 });
 
-it.each(LOST_EVERYWHERE)('refuses the value of a step or effect, and undoes the step: %s', async (why, make) => {
+it.each(LOST_EVERYWHERE)('refuses the value of a step or effect only when it is read: %s', async (why, make) => {
   const undo = jest.fn();
+  const scan = () => ({ id: 7, found: [make()] });
+  const read = (isRead: unknown) => (result: { id: number; found: unknown[] }) =>
+    isRead === true ? String(result.found[0]) : result.id;
   await offer(
-    capability('plain').handle((_, context) => context.once('scan', () => ({ found: [make()] })).then(Boolean)),
-    workflow('flow', (_, flow) => flow.step('scan', () => ({ found: [make()] }), { undo }).then(Boolean)),
+    capability('plain').handle((isRead, context) => context.once('scan', scan).then(read(isRead))),
+    workflow('flow', (isRead, flow) => flow.step('scan', scan, { undo }).then(read(isRead))),
   );
-  for (const name of ['plain', 'flow'])
-    expect(await outcome(await start(name))).toMatchObject({ status: 'dead', error: refusal('RESULT_NOT_JSON', why) });
+  for (const name of ['plain', 'flow']) {
+    expect(await outcome(await start(name, false))).toMatchObject({ status: 'completed', output: 7 });
+    const failed = await outcome(await start(name, true));
+    expect(failed).toMatchObject({ status: 'dead', error: refusal('RESULT_NOT_JSON', why) });
+  }
   await world.advance(10_000);
   expect(undo).toHaveBeenCalledTimes(1);
 });

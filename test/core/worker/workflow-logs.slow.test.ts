@@ -110,7 +110,7 @@ it('logs only the undo functions during compensation', async () => {
   expect(await logsOf(id, true)).toEqual(['booking', 'unbooked']);
 });
 
-it('stores the lines of a plain handler once, although it runs again after each wait', async () => {
+it('stores the lines of a plain handler across its waits', async () => {
   const polls = capability('logged').handle(async (_, { log, sleep, attempt }) => {
     log.info(`run ${attempt}`);
     for (const n of [1, 2]) {
@@ -122,7 +122,7 @@ it('stores the lines of a plain handler once, although it runs again after each 
   await offer(polls);
   const id = await start('logged');
   await outcome(id);
-  expect(await logsOf(id)).toEqual(['run 1', 'checking', 'run 2', 'checking', 'run 3', 'done']);
+  expect(await logsOf(id)).toEqual(['run 1', 'checking', 'checking', 'done']);
 });
 
 it('completes a task whose lines cannot be stored, and stores them after the outage', async () => {

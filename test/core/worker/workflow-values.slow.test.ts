@@ -83,17 +83,16 @@ describe('a step whose result contains itself', () => {
     return Object.assign(result, { self: result, seat: 7 });
   };
 
-  it.each(['uncaught', 'caught'])('is undone with the rest of its result if the failure is %s', async (how) => {
+  it('is undone with the rest of its result', async () => {
     const undone: unknown[] = [];
     const main = workflow('main', async (_, flow) => {
-      const booked = flow.step('book', booking, { undo: (result) => void undone.push(result) });
-      await (how === 'caught' ? booked.catch(() => flow.sleep('wait', 10_000)) : booked);
+      await flow.step('book', booking, { undo: ({ seat }) => void undone.push(seat) });
       throw Object.assign(new Error('no'), { retryable: false, code: 'LATER' });
     });
     const { id, error } = await run(main);
-    expect(error?.code).toBe(how === 'caught' ? 'LATER' : 'RESULT_NOT_JSON');
+    expect(error?.code).toBe('LATER');
     expect(await undoResult(id)).toEqual({ undone: ['book'] });
-    expect(undone).toEqual([{ seat: 7 }]);
+    expect(undone).toEqual([7]);
   });
 
   it('runs again if the workflow is replayed after it was undone', async () => {

@@ -43,9 +43,10 @@ export async function appendRecord(
 
 /** The record that already has this number, if any. Otherwise stores `text`. */
 async function atNumber(tasks: EffectStore, id: string, token: number, number: number, text?: string) {
-  const answer = number > MAX_ARTIFACTS ? undefined : await tasks.once(id, token, ARTIFACT + number, text);
-  if (answer?.outcome === 'stale') throw LeaseLost(id);
-  if (answer === undefined || answer.outcome === 'full')
+  const isFull = number > MAX_ARTIFACTS;
+  const answer = await tasks.once(id, token, ARTIFACT + number, isFull ? undefined : text);
+  if (answer.outcome === 'stale') throw LeaseLost(id);
+  if (isFull || answer.outcome === 'full')
     throw NotSupported(
       `Task '${id}' has reached its limit of ${MAX_ARTIFACTS} artifacts, or that of its recorded effects, so the artifact was not stored`,
       'Put several files into one archive, or divide the work among several tasks',

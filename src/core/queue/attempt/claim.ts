@@ -340,7 +340,7 @@ export async function shelveTask(
 /** Emits task.started. Capability and priority come from the task's message or record. */
 export function announceStart(
   emitter: Emitter,
-  { id: task, attempt, waitedMs: waited_ms }: Pick<Grant, 'id' | 'attempt' | 'waitedMs'>,
+  { id: task, attempt, waitedMs: waited_ms }: Grant,
   message: Pick<TaskMessage, 'capability' | 'priority' | 'step' | 'labels'>,
   agent: string,
   root: string | undefined,

@@ -4,9 +4,9 @@
 import { type Iteration, repeat, type Service } from '../../../base/async/service.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { type PendingWork, type WorkKind, whenPending } from '../../pending-work.js';
+import { attemptTimedOut } from '../attempt/grace.js';
 import type { AttemptEnd } from '../attempt/rules/verdict.js';
 import type { SettleDeps } from '../attempt/settle.js';
-import { attemptTimedOut } from '../attempt/grace.js';
 import type { Expiring, Overdue } from './store.js';
 
 const INTERVAL_MS = 1000;

@@ -21,6 +21,13 @@ local function drop()
   if task.recalled then lazy.suspended.resume(id, ready) end
 end
 
+local function has_limits()
+  if not task.awaits_budget then return lazy.limits.retake(id, task.limit) end
+  -- Handlers that waited for a budget continue together, and have yet to make the calls that their tokens were for.
+  task.resumes = nil
+  return lazy.limits.has_room(id, task)
+end
+
 local function resume()
   if task.token ~= token then return 'gone' end
   if task.state == 'running' then return 'resumed', tonumber(task.attempt) end
@@ -28,7 +35,7 @@ local function resume()
   if action == 'continue' then
     -- A manager ends such a task soon.
     if is_late(task.deadline_at) or is_stopped(id, task) then return 'busy' end
-    if task.limit and not lazy.limits.retake(id, task.limit) then return 'busy' end
+    if task.limit and not has_limits() then return 'busy' end
   end
   redis.call('SADD', KEY.held(holder), id)
   -- A handoff whose wait has ended can no longer be answered.

@@ -10,7 +10,7 @@ import { encodeResult } from '../../../base/json/encode.js';
 import { type HandlerCall, type Middleware, throughMiddleware } from '../../../base/middleware.js';
 import { PRIORITIES } from '../../../base/priority.js';
 import type { Cancel, Random } from '../../../base/time/clock.js';
-import { admitAttempt, needsAdmission } from '../../policies/before-handler.js';
+import { admitAttempt, needsAdmission, refusalOfResident } from '../../policies/before-handler.js';
 import { hasSingleAttempt } from '../../policies/single-attempt.js';
 import { announceStart } from '../../queue/attempt/claim.js';
 import { graceMsOf } from '../../queue/attempt/grace.js';
@@ -20,6 +20,7 @@ import type { Policies } from '../../queue/policy.js';
 import type { TaskBackup } from '../../queue/task/backup.js';
 import { Suspended } from '../../queue/task/errors.js';
 import { withInputLoaded } from '../../queue/task/large-input.js';
+import { isUnderBudget } from '../../queue/task/lineage.js';
 import { WORKFLOW_TAG } from '../../queue/task/rules/of-workflow.js';
 import type { Grant, SettleAnswer } from '../../queue/task/store-types.js';
 import type { CoreStores } from '../../stores.js';
@@ -251,6 +252,13 @@ export class Executor {
         this.cachedSpans?.end();
         this.runner.onSuspended(end);
         return answer;
+      },
+      admit: async () => {
+        if (!isUnderBudget(task.message)) return;
+        const { id, client, signal } = this.attempt;
+        const admit = () => refusalOfResident(client.instance, task, { capabilities: [offer!.record] }, offer!.record);
+        const refusal = await throughOutages(client.instance, signal, admit);
+        if (refusal !== undefined) this.#lifetime.stop(Suspended(id, 'its admission'), refusal);
       },
       onResumed: ({ attempt, priority }) => {
         this.attempt.priority = PRIORITIES[priority];

@@ -19,7 +19,8 @@ export function prolongGraceUntil(returned: Promise<void>, attempt: Attempt): vo
       attempt.warn(
         `The handler has ignored its signal for ${GRACE_MS / 1000} s, and keeps its locks, order key and limits until it returns. Pass context.signal to what it calls. To let the next task start, stop its agent, or free its locks with 'muster lock free --task ${id}'`,
       );
-    if (elapsedMs === GRACE_MS) inBackground(emitter, 'note an overrun', ports.tasks.progress(id, token, 0, OVERRUN_NOTE));
+    if (elapsedMs === GRACE_MS)
+      inBackground(emitter, 'note an overrun', ports.tasks.progress(id, token, 0, OVERRUN_NOTE));
     inBackground(emitter, 'prolong a grace period', ports.tasks.extend(id, token, GRACE_MS));
     cancel = ports.clock.after(RENEW_MS, () => renew(elapsedMs + RENEW_MS));
   };

@@ -35,6 +35,8 @@ export interface ResidenceDeps {
   readonly hasSingleAttempt: boolean;
   /** Stores the suspension. Never rejects. */
   readonly suspend: (end: Suspension) => Promise<SettleAnswer | 'abandoned'>;
+  /** Ends the attempt if its handler must not continue. */
+  readonly admit: () => Promise<void>;
   readonly onResumed: (resumed: ResidentAnswer) => void;
 }
 
@@ -103,7 +105,8 @@ export class Residence {
         stay.left.promise.then(() => false),
       ]);
       const resumed = isRecalled ? await this.#continue(stay) : undefined;
-      if (resumed?.outcome === 'resumed' && !stay.hasLeft) {
+      if (resumed?.outcome === 'resumed' && !stay.hasLeft) await this.#deps.admit();
+      if (resumed?.outcome === 'resumed' && !stay.hasLeft && !lifetime.isAborted) {
         this.#stay = undefined;
         this.#deps.onResumed(resumed);
         stay.continued.resolve();

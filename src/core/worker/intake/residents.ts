@@ -55,7 +55,11 @@ export class Residents {
       this.#isChecking = true;
       this.#close(this.#capabilities());
       const why = `${this.size} handlers wait in memory, so the agent takes no further tasks of ${capability} for now`;
-      reportFailure(this.#instance.emitter, 'take tasks', NotSupported(why, 'Make it a workflow, which waits without memory'));
+      reportFailure(
+        this.#instance.emitter,
+        'take tasks',
+        NotSupported(why, 'Make it a workflow, which waits without memory'),
+      );
       void this.#check();
     }
     return () => void this.#all.delete(resident);

@@ -376,7 +376,10 @@ export class TaskRunner {
       end: () => series.end(),
       next: () => series.next({ 'muster.task.attempt': attempt.attempt }, enter),
     };
-    return processSpan(instance.config.MUSTER_PREFIX, traced, { id: attempt.agent, name }, call, series);
+    return processSpan(instance.config.MUSTER_PREFIX, traced, { id: attempt.agent, name }, call, {
+      series,
+      isWorkflow: executor.isWorkflow,
+    });
   }
 
   /**

@@ -18,7 +18,7 @@ import { renewKey } from './outdated.js';
 import { planRetry } from './run-code.js';
 import type { CodeStep, StepEnd } from './step.js';
 import { traceCode } from './step-spans.js';
-import { encodeEffect, encodePartially } from './values.js';
+import { encodeEffect, encodePartially, encodeValue } from './values.js';
 
 /** How long a failing attempt waits for code that may have lost a race. */
 const OUTRUN_MS = 10_000;
@@ -243,12 +243,14 @@ export class CodeRunner {
     await this.#deps.finish(step, saving === undefined ? end : { ...end, files: (await saving).files }, beganAt);
   }
 
-  /** The step fails only if an HTTP agent could not send its result. */
+  /** The step fails if a library or an HTTP agent needs a result that cannot be stored. */
   #endWith(step: CodeStep<unknown>, value: unknown): StepEnd {
     const { name, undo, checksum } = step;
+    // A library always reads the result, as when it passes that of a tool to a model.
+    const encode = step.role === undefined ? encodeEffect : encodeValue;
     try {
       return {
-        ...encodeEffect(value, `The result of step '${name}'`),
+        ...encode(value, `The result of step '${name}'`),
         ...(checksum && typeof value === 'object' && value !== null && { checksum: checksum() }),
         ...(undo !== undefined && { undo: true }),
       };

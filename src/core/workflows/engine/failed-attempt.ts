@@ -31,8 +31,6 @@ export interface ReportedFailures {
 export interface FailedAttempt extends ThrownCode {
   readonly host: Host;
   readonly view: TaskView;
-  /** The thrown value, or the error of which it is the recorded copy. */
-  readonly original: unknown;
   /** The steps whose results have caused the error, and which must therefore run again. */
   readonly unusable: () => readonly string[];
 }
@@ -43,7 +41,7 @@ export async function endFailedAttempt(
   reported: ReportedFailures | undefined,
   attempt: FailedAttempt,
 ): Promise<unknown> {
-  const { host, history, view, failures, isWorkflow, asked, lastDelivered, unusable, original } = attempt;
+  const { host, history, view, failures, isWorkflow, asked, lastDelivered, unusable } = attempt;
   const { progress } = history;
   const hasFailed = (name: string): boolean => progress.steps.get(name)?.error !== undefined;
   // A report that is repeated finds its failures dropped.
@@ -68,7 +66,7 @@ export async function endFailedAttempt(
   if (entries.length > 0) await history.append(entries);
 
   const advice = mayBlameAnswer ? recordedAnswerAdvice(host.id, progress, isWorkflow) : undefined;
-  if (advice !== undefined) Reflect.defineProperty(Object(original), FINAL_ADVICE, { value: advice, configurable: true });
+  if (advice !== undefined) Reflect.defineProperty(Object(error), FINAL_ADVICE, { value: advice, configurable: true });
 
   const final = causes.find((name) => !names.includes(name));
   const wasReplayed = async (): Promise<boolean> =>
@@ -80,8 +78,8 @@ export async function endFailedAttempt(
   const policyOf = (name = '') => (asked.get(name)?.step as CodeStep<unknown> | undefined)?.retry;
   const retried = reported?.retried ?? causes.filter((name) => policyOf(name) !== undefined);
   // Another attempt would fail in the same way, or multiply the retries of the step.
-  if (final === undefined && (retried.length === 0 || defersTask(original))) return original;
-  return withoutRetry(original, policyOf(retried[0]));
+  if (final === undefined && (retried.length === 0 || defersTask(error))) return error;
+  return withoutRetry(error, policyOf(retried[0]));
 }
 
 /** Whether an earlier attempt has failed after this answer too, and the code has done nothing with it. */

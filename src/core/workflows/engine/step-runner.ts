@@ -117,7 +117,6 @@ export class StepRunner {
   readonly #asked = new Map<string, AskedStep>();
   /** The errors that step code threw in this attempt. They may hold more than was stored. */
   readonly #thrown = new Map<string, unknown>();
-  readonly #originals = new WeakMap<object, unknown>();
   /** The steps that the code of a step, of once() or of a graph's node has begun. That code must be able to finish. */
   readonly #enclosed = new Set<string>();
   /** The steps of a plain handler whose code has received the interruption. Their ends are not recorded. */
@@ -249,15 +248,8 @@ export class StepRunner {
     if (!this.#thrown.has(entry.name)) return errorOf(entry, this.#classes);
     const original = this.#thrown.get(entry.name);
     const isOfApplication = step.kind === 'step' && step.role === undefined && step.isBookkeeping !== true;
-    if (this.#workflow === undefined || !isOfApplication || this.#host.turn !== undefined) return original;
-    const copy = errorOf(entry, this.#classes);
-    if (typeof copy === 'object' && copy !== null) this.#originals.set(copy, original);
-    return copy;
-  }
-
-  /** The error that a step has thrown, for its copy. Otherwise the value itself. */
-  #originalOf(error: unknown): unknown {
-    return this.#originals.get(Object(error)) ?? error;
+    const isReplayed = this.#workflow !== undefined && isOfApplication && this.#host.turn === undefined;
+    return isReplayed ? errorOf(entry, this.#classes) : original;
   }
 
   /**
@@ -596,7 +588,6 @@ export class StepRunner {
       order: this.#host.order,
       asked: this.#asked,
       lastDelivered: this.#lastDelivered,
-      original: this.#originalOf(error),
       unusable: () => [...this.#unusable(error), ...(reported?.unusable ?? [])],
     });
   }
@@ -697,8 +688,7 @@ export class StepRunner {
     const steps = seen.filter((name) => !progress.isFinal(name));
     if (steps.length === 0) return;
     this.#history.append([encodeNote('steps', steps)]).catch(this.#deps.interrupt);
-    for (const name of steps)
-      this.#classes.warnIfUndeclared(this.#originalOf(this.#failures.errorOf(name)), this.#host.log);
+    for (const name of steps) this.#classes.warnIfUndeclared(this.#thrown.get(name), this.#host.log);
   }
 
   #failure(name: string, error: unknown): StepEnd {

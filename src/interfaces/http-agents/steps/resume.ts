@@ -2,8 +2,10 @@
 
 import { passesAdmission } from '../../../app/manager/on-behalf/claimed-task.js';
 import { isHttpInstanceOf } from '../../../base/instances.js';
+import { refusalOfResident } from '../../../core/policies/before-handler.js';
 import { announceStart } from '../../../core/queue/attempt/claim.js';
 import { LeaseLost, TaskNotFound } from '../../../core/queue/task/errors.js';
+import { isUnderBudget } from '../../../core/queue/task/lineage.js';
 import { resumeCached, resumeResident } from '../../../core/tasks/cached.js';
 import { httpAgentsOf } from '../agents.js';
 import type { ResumeRequest, ResumeResponse } from './contract.js';
@@ -19,9 +21,24 @@ export async function resume({ client, attempt }: HostRequest, request: ResumeRe
     const action = request.drop ? 'drop' : request.has_ended ? 'end' : 'continue';
     const { outcome, attempt: number } = await resumeResident(instance, { id, token, holder, action });
     if (outcome !== 'resumed') return { outcome };
-    const { task, message } = await httpAgentsOf(instance).running(attempt);
-    announceStart(instance.emitter, { id, attempt: number, waitedMs: 0 }, message, agent, task.root ?? task.run);
-    return { outcome, attempt: number };
+    const { task, message, settle } = await httpAgentsOf(instance).running(attempt);
+    const root = task.root ?? task.run;
+    const grant = {
+      id,
+      token,
+      attempt: number,
+      failedAttempts: task.failed_attempts,
+      maxAttempts: task.max_attempts,
+      waitedMs: 0,
+    };
+    announceStart(instance.emitter, grant, message, agent, root);
+    const isChecked = action === 'continue' && isUnderBudget(message);
+    const refusal = isChecked
+      ? await refusalOfResident(instance, { grant, message, root }, agent, undefined)
+      : undefined;
+    if (refusal === undefined) return { outcome, attempt: number };
+    await settle(refusal);
+    return { outcome: 'ended' };
   }
   const grant = await resumeCached(instance, { id, token, holder, drops: request.drop });
   if (grant === undefined) return {};

@@ -75,13 +75,17 @@ describe('a plain handler', () => {
     expect(outline(await follow(handler(code)))).toEqual(['a', 'b', 'c', 'd', 'END']);
   });
 
-  it.each([[['a', 'x']], [['a']], [[]]])('replaces its chunks if it emits %j after a suspension', async (second) => {
-    const code = async ({ emit, sleep, attempt }: Context) => {
-      for (const chunk of attempt === 1 ? ['a', 'b'] : second) await emit(chunk);
-      await sleep('nap', 60_000);
-    };
-    expect(outline(await follow(handler(code)))).toEqual(['a', 'b', 'RESET', ...second, 'END']);
-  });
+  it.each([[['a', 'x']], [['a']], [[]]])(
+    'replaces its chunks if it emits %j after a suspension and a retry',
+    async (second) => {
+      const code = async ({ emit, sleep, attempt }: Context) => {
+        for (const chunk of attempt === 1 ? ['a', 'b'] : second) await emit(chunk);
+        await sleep('nap', 60_000);
+        if (attempt === 1) throw new Error('try again');
+      };
+      expect(outline(await follow(handler(code)))).toEqual(['a', 'b', 'RESET', ...second, 'END']);
+    },
+  );
 
   it('keeps the chunks of the handler that handed the task off', async () => {
     const first = handler(async ({ emit, handOff }) => {

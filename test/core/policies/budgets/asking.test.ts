@@ -52,13 +52,9 @@ it('keeps a rate when the waiting tasks resume', async () => {
   const run = await client.run({ tasks, budget: { usd: 1 }, on_budget_spent: 'ask' });
   await untilStates(run.id, { completed: 1, suspended: 5 });
   await client.budgets.raise(run.id, { usd: 10 });
-  await eventually(
-    () => statesOf(client, run.id),
-    ({ suspended, running, ready }) => !suspended && !running && !ready,
-  );
   // Two tokens were left, and the task that asked needs none.
-  expect(calls.length).toBeLessThanOrEqual(4);
-  expect((await statesOf(client, run.id)).limited).toBe(6 - calls.length);
+  await untilStates(run.id, { completed: 4, suspended: 2 });
+  expect(calls).toHaveLength(4);
 });
 
 it('suspends the tree, asks once, and finishes after an approval', async () => {

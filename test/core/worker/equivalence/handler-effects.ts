@@ -1,7 +1,7 @@
-// Random plain handlers with `try`, `finally`, waits and calls of the client, and the code that runs them.
+// Random plain handlers with loops, `try`, `finally`, locks, waits, unrecorded effects and calls of the client, and the code that runs them.
 import type { Chance } from '../../../../src/interfaces/testing/simulation/seeded-random.js';
 
-const ACTIONS = ['submit', 'run', 'publish', 'broadcast', 'request', 'once', 'subtask', 'sleep'] as const;
+const ACTIONS = ['submit', 'run', 'publish', 'broadcast', 'request', 'once', 'subtask', 'sleep', 'plain'] as const;
 
 export interface Action {
   readonly kind: (typeof ACTIONS)[number];
@@ -15,7 +15,7 @@ export interface Action {
 export type Statement =
   | Action
   | { readonly kind: 'try' | 'finally' | 'allSettled'; readonly blocks: readonly [Block, Block] }
-  | { readonly kind: 'twice'; readonly blocks: readonly [Block] };
+  | { readonly kind: 'twice' | 'lock'; readonly blocks: readonly [Block] };
 export type Block = readonly Statement[];
 
 export function generateHandler(chance: Chance): Block {
@@ -28,8 +28,8 @@ export function generateHandler(chance: Chance): Block {
   const block = (depth: number): Block =>
     Array.from({ length: pick([1, 2, 3]) }, (): Statement => {
       if (depth === 0 || chance.next() < 0.5) return action();
-      const kind = pick(['try', 'try', 'finally', 'allSettled', 'twice'] as const);
-      if (kind === 'twice') return { kind, blocks: [block(depth - 1)] };
+      const kind = pick(['try', 'try', 'finally', 'allSettled', 'twice', 'lock'] as const);
+      if (kind === 'twice' || kind === 'lock') return { kind, blocks: [block(depth - 1)] };
       return { kind, blocks: [block(depth - 1), block(depth - 1)] };
     });
   return [{ kind: 'try', blocks: [block(2), block(1)] }, action(), action()];
@@ -39,12 +39,18 @@ export function generateHandler(chance: Chance): Block {
 export type Perform = (action: Action, key: string) => Promise<unknown>;
 
 /** `onBlock`: gets each `catch` and `finally` block that begins. Resolves to whether the program has thrown. */
-export async function runHandler(program: Block, perform: Perform, onBlock: (name: string) => void): Promise<boolean> {
+export async function runHandler(
+  program: Block,
+  perform: Perform,
+  onBlock: (name: string) => void,
+  lock: (name: string, work: () => Promise<void>) => Promise<void> = (_, work) => work(),
+): Promise<boolean> {
   const run = async (block: Block, path: string): Promise<void> => {
     for (const [i, statement] of block.entries()) {
       const at = `${path}.${i}`;
       if ('label' in statement) await perform(statement, at);
       else if (statement.kind === 'twice') for (const round of 'ab') await run(statement.blocks[0], at + round);
+      else if (statement.kind === 'lock') await lock(`db:${at}`, () => run(statement.blocks[0], `${at}l`));
       else if (statement.kind === 'allSettled')
         await Promise.allSettled(statement.blocks.map((branch, n) => run(branch, `${at}p${n}`)));
       else if (statement.kind === 'try')
@@ -52,7 +58,7 @@ export async function runHandler(program: Block, perform: Perform, onBlock: (nam
           await run(statement.blocks[0], at);
         } catch {
           onBlock(`catch ${at}`);
-          await run(statement.blocks[1], `${at}c`);
+          await run(statement.blocks[1]!, `${at}c`);
         }
       else {
         let outcome = 'failure';
@@ -61,7 +67,7 @@ export async function runHandler(program: Block, perform: Perform, onBlock: (nam
           outcome = 'success';
         } finally {
           onBlock(`finally ${at} after ${outcome}`);
-          await run(statement.blocks[1], `${at}f`);
+          await run(statement.blocks[1]!, `${at}f`);
         }
       }
     }

@@ -131,9 +131,9 @@ it('leaves a workflow that has run since its check', async () => {
   expect([reasons(done), (await world.client.task(id))?.release]).toEqual([['order changed'], 'r1']);
 });
 
-it('forces a handler to move, but no task to a release that could not run it', async () => {
+it('forces a workflow to move, but no task to a release that could not run it', async () => {
   const waits = (release: string) =>
-    capability('mail').handle((_, context) => context.approval('send').then(() => release));
+    workflow('mail', (_, flow) => flow.approval(`send ${release}`).then(() => release), { strict: false });
   await deploy('r1', [waits('r1'), order('r1', () => 'book')], { tags: ['eu'] });
   const mail = await start('mail');
   await start('mail', {}, { requires: ['eu'] });

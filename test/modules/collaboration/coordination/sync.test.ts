@@ -41,7 +41,7 @@ it('counts a handler once per call and as one party, although it resumes on the 
     return [first, await sync()];
   });
   const ann = await agent('ann', work).start(world.client);
-  const task = await world.client.submit('work', {}, { retry: { max_attempts: 1 } });
+  const task = await world.client.submit('work');
   expect(await world.until(arrive('ben'))).toEqual(parties);
   await world.advance(10_000);
   await world.until(ann.stop());

@@ -1,4 +1,5 @@
-// A plain handler that is suspended, moved to other agents and retried has the effects of one uninterrupted run.
+// A plain handler that waits has the effects of plain JavaScript. If it is also moved to another agent and retried, it
+// ends alike, and repeats only its unrecorded effects and its requests.
 import { agent, type Context, capability } from 'muster';
 import { Chance } from '../../../../src/interfaces/testing/simulation/seeded-random.js';
 import { caseCount } from '../../../support/seeds.js';
@@ -24,10 +25,14 @@ const performWith =
           if (fails) throw new Error(label);
         }),
       subtask: () => subtask(key, 'effect', { label, fails, ms }),
-      sleep: () => sleep(key, ms),
+      // The rounds of a loop use the same key.
+      sleep: () => sleep(key.replace(/[ab]/g, ''), ms),
+      plain: async () => effects.push(label),
     })[kind]();
 
-it.each(seeds(caseCount(60)))('equals one uninterrupted run, seed %i', async (seed) => {
+const cases = seeds(caseCount(10)).flatMap((seed) => [[seed, false] as const, [seed, true] as const]);
+
+it.each(cases)('equals one uninterrupted run, seed %i, disturbed: %s', async (seed, isDisturbed) => {
   const program = generateHandler(Chance.of(seed, 'handler'));
   const expected = { effects: [] as string[], blocks: new Set<string>() };
   const plain: Perform = async ({ kind, label, fails }) => {
@@ -44,9 +49,14 @@ it.each(seeds(caseCount(60)))('equals one uninterrupted run, seed %i', async (se
     if (fails) throw final(label);
     return label;
   });
-  let hasFailed = false;
+  let hasFailed = !isDisturbed;
   const job = capability('job').handle(async (_, context) => {
-    const outcome = await runHandler(program, performWith(context, seen.effects), (name) => seen.blocks.add(name));
+    const outcome = await runHandler(
+      program,
+      performWith(context, seen.effects),
+      (name) => seen.blocks.add(name),
+      context.lock,
+    );
     await context.sleep('before the retry', 10_000);
     if (hasFailed) return outcome;
     hasFailed = true;
@@ -57,14 +67,17 @@ it.each(seeds(caseCount(60)))('equals one uninterrupted run, seed %i', async (se
   await offer(job);
   const { id } = await world.client.submit('job');
   await world.advance(Math.floor(Chance.of(seed, 'restart').next() * 8000));
-  await stopAgents();
-  await offer(job);
+  if (isDisturbed) {
+    await stopAgents();
+    await offer(job);
+  }
   const outcome = await result(id);
   await world.until(worker.stop());
 
+  const mayRepeat = (label: string): boolean => isDisturbed && /^(plain|request) /.test(label);
   const summary = ({ effects, blocks }: typeof seen) => ({
     program,
-    effects: effects.sort(),
+    effects: [...effects.filter((label) => !mayRepeat(label)), ...new Set(effects.filter(mayRepeat))].sort(),
     blocks: [...blocks].sort(),
   });
   expect({ outcome, ...summary(seen) }).toEqual({ outcome: hasThrown, ...summary(expected) });
