@@ -1,9 +1,12 @@
-"""A handler that is suspended and runs again has the effects of one uninterrupted run."""
+"""A handler that is suspended or retried has the effects of one uninterrupted run."""
 
 import asyncio
+import os
+import time
 import uuid
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Any
 from urllib.parse import urlencode
@@ -97,8 +100,16 @@ def place(context: SyncContext) -> None:
 
 @agent.capability
 async def vary(context: Context) -> None:
-    await context.client.submit("mail", uuid.uuid4())
-    await context.sleep("pause", 60)
+    await context.client.submit("mail", "same")
+    await context.client.submit("mail", f"attempt {context.attempt}")
+    if context.attempt == 1:
+        raise RuntimeError("down")
+
+
+@agent.workflow
+async def vary_in_workflow(flow: Flow) -> None:
+    await flow.context.client.submit("mail", uuid.uuid4())
+    await flow.sleep("pause", 60)
 
 
 @agent.capability
@@ -165,10 +176,16 @@ def test_a_resumed_handler_gets_a_failure_again_and_may_then_repeat_the_call(mus
     assert seen == ["asked", "asked"]
 
 
-def test_varying_arguments_fail_the_task_without_a_second_effect(muster_world: World) -> None:
+def test_a_retry_makes_its_new_writes_and_skips_the_equal_ones(muster_world: World) -> None:
     muster_world.start(agent)
-    with pytest.raises(TaskFailed, match=r"other arguments than in an earlier attempt.*context\.once"):
-        muster_world.result(muster_world.client.submit("vary"))
+    muster_world.result(muster_world.client.submit("vary"))
+    assert inputs(muster_world) == ["attempt 1", "attempt 2", "same"]
+
+
+def test_varying_arguments_fail_a_workflow_without_a_second_effect(muster_world: World) -> None:
+    muster_world.start(agent)
+    with pytest.raises(TaskFailed, match=r"other arguments than in an earlier run.*inside a step"):
+        muster_world.result(muster_world.client.submit("vary_in_workflow"))
     assert len(inputs(muster_world)) == 1
 
 
@@ -280,13 +297,129 @@ def test_a_caught_failure_of_once_is_tried_again_if_it_is_raised(world: World) -
 @agent.capability
 def reuse(method: str, context: SyncContext) -> None:
     for number in range(2):
-        if method == "sleep":
-            context.sleep("same", 60)
+        if method == "once":
+            context.once("same", seen.append, str(number))
         else:
             context.subtask("same", "card", {"number": number} if number else None)
 
 
-@pytest.mark.parametrize("method", ["sleep", "subtask"])
-def test_a_key_that_would_drop_work_is_refused(world: World, method: str) -> None:
+@pytest.mark.parametrize("method", ["once", "subtask"])
+def test_a_key_that_would_drop_work_is_refused(shop: World, method: str) -> None:
     with pytest.raises(TaskFailed, match="give each call its own key"):
-        world.result(world.client.submit("reuse", {"method": method}))
+        shop.result(shop.client.submit("reuse", {"method": method}))
+
+
+@pytest.fixture
+def shop(muster_world: World) -> World:
+    seen.clear()
+    muster_world.start(agent)
+    return muster_world
+
+
+@agent.capability
+def count_calls() -> int:
+    seen.append("call")
+    return seen.count("call")
+
+
+@agent.capability
+async def watch(context: Context) -> list[int]:
+    seen.append("start")
+    counts = []
+    async with context.lock("db:orders"):
+        for _ in range(2):
+            await context.sleep("pause", 60)
+            counts.append(await context.subtask("check", "count_calls"))
+    return counts
+
+
+@agent.workflow
+async def watch_in_workflow(flow: Flow) -> list[int]:
+    counts = []
+    for _ in range(2):
+        await flow.sleep("pause", 60)
+        counts.append(await flow.task("check", "count_calls"))
+    return counts
+
+
+def test_a_handler_starts_once_and_numbers_its_repeated_waits(shop: World) -> None:
+    assert shop.result(shop.client.submit("watch")) == [1, 2]
+    assert seen.count("start") == 1
+
+
+def test_a_workflow_numbers_its_repeated_steps(shop: World) -> None:
+    assert shop.result(shop.client.submit("watch_in_workflow")) == [1, 2]
+
+
+@agent.capability
+async def await_stock(context: Context) -> None:
+    if await context.client.request("any", "count_calls") < 3:
+        raise RuntimeError("not yet")
+
+
+def test_a_retry_sends_its_request_again(shop: World) -> None:
+    shop.result(shop.client.submit("await_stock"))
+
+
+@agent.capability
+async def ask(context: Context) -> None:
+    try:
+        await context.approve("go")
+    finally:
+        seen.append("unwound")
+
+
+def test_a_cancellation_unwinds_a_waiting_handler(shop: World) -> None:
+    task = shop.client.submit("ask")
+    shop.until(lambda: shop.client.task(task)["status"] == "suspended")
+    assert seen == []
+    shop.client.cancel(task)
+    shop.until(lambda: seen == ["unwound"])
+
+
+def pay_slowly() -> None:
+    seen.append("paid")
+    time.sleep(0.6)
+
+
+@agent.capability(timeout=0.3)
+def overrun(context: SyncContext) -> None:
+    context.once("pay", pay_slowly)
+
+
+def test_an_effect_that_outlasts_the_timeout_is_not_repeated(shop: World) -> None:
+    shop.result(shop.client.submit("overrun"))
+    assert seen == ["paid"]
+
+
+isolated = Agent("isolated")
+
+
+@isolated.capability(executor="process")
+def in_process(context: SyncContext) -> list[int]:
+    context.sleep("pause", 60)
+    return [context.attempt, os.getpid()]
+
+
+def test_a_handler_in_a_child_process_continues_there(muster_world: World) -> None:
+    muster_world.start(isolated)
+    task = muster_world.client.submit("in_process")
+    began_in, process = muster_world.result(task)
+    assert (began_in, muster_world.client.task(task)["attempt"]) == (1, 2)
+    assert process != os.getpid()
+
+
+def test_an_agent_with_too_many_waiting_handlers_takes_the_tasks_that_they_need(muster_world: World) -> None:
+    crowded = Agent("crowded")
+
+    @crowded.capability
+    async def descend(depth: int, context: Context) -> int:
+        if depth == 0:
+            await context.sleep("bottom", 60)
+            return 0
+        await context.sleep("pause", 60)
+        return 1 + int(await context.subtask("next", "descend", {"depth": depth - 1}))
+
+    crowded._offers["descend"] = replace(crowded._offers["descend"], max_waiting=1)
+    muster_world.start(crowded)
+    assert muster_world.result(muster_world.client.submit("descend", {"depth": 2})) == 2

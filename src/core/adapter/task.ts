@@ -76,6 +76,11 @@ export class RunningTask {
     return this.#attempt.suspend({ kind: 'suspended', for: [], any: false, afterMs });
   }
 
+  /** The handler runs again after every wait, like a workflow, instead of staying in memory. */
+  waitWithoutMemory(): void {
+    this.#attempt.resumesFromRecords = true;
+  }
+
   /** Ends the attempt, so that another agent continues immediately. It does not count as failed. */
   handBack(why: Error): void {
     this.#attempt.handBack(why);

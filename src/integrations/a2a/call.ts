@@ -81,6 +81,7 @@ export class RemoteCall {
 
   async run(input: unknown): Promise<RemoteResult> {
     const context = this.#context;
+    this.#task.waitWithoutMemory();
     await context.markUntrusted(remoteSource(this.#task.message.capability));
     // A spent budget lets a task resume only if it has a recorded step, and the call may spend the rest of it.
     if (isUnderBudget(this.#task.message)) await context.sleep('begin', 0);

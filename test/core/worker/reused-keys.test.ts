@@ -44,7 +44,7 @@ describe('a plain handler', () => {
     const id = await twice(({ approval }) => approval('a'));
     await world.client.refuse(id, { reason: 'not yet' });
     await world.advance(5000);
-    await world.client.approve(id);
+    await world.client.approve(id, { key: 'a (2)' });
     expect(await result(id)).toEqual([false, true]);
   });
 

@@ -1,8 +1,8 @@
 """Names the writes of `context.client`, which the API then performs once per task.
 
 A name consists of the enclosing step, the request, and the number of equal requests before it in this run of the code.
-In a workflow, outside steps, a request with other arguments may be an earlier one whose arguments vary. It therefore also has a place
-among the requests to its target, and the API refuses it if an earlier attempt has filled that place.
+In a workflow, outside steps, a request with other arguments may be an earlier one whose arguments vary. It therefore
+also has a place among the requests to its target, and the API refuses it if an earlier attempt has filled that place.
 """
 
 import functools

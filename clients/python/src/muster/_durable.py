@@ -154,7 +154,9 @@ class Durable:
         """Like subtask(), for many inputs concurrently. Returns their results in order."""
         key = _checked(key)
         commands = [task_command("", f"{key} {i + 1}", capability, x, options) for i, x in enumerate(inputs)]
-        name = self._use("#tasks:", "subtasks", key, (capability, [each["task"].get("parameters") for each in commands]))
+        name = self._use(
+            "#tasks:", "subtasks", key, (capability, [each["task"].get("parameters") for each in commands])
+        )
         commands = [{**command, "name": f"{name}/{i}"} for i, command in enumerate(commands)]
         return await run_tasks(self._steps, commands, name, returns, MAX_CONCURRENCY)
 
@@ -163,7 +165,7 @@ class Durable:
         await _waits.sleep(self._steps, self._use("#sleep:", "sleep", _checked(key)), until)
 
     def _use(self, prefix: str, method: str, key: str, args: object = None) -> str:
-        """The name of this call's own step. The retry of a handler may loop over other data, so `args` must not vary."""
+        """The name of this call's own step. A handler's retry may loop over other data, so `args` must not vary."""
         steps, scope = self._steps, call_scope.get()
         # A node of a graph may run again with the same keys.
         if before_effect.get() is not None:
@@ -191,7 +193,9 @@ class Durable:
             raise repeated_key("approve", key)
         if before_effect.get() is None:
             used[asked] = "open or granted"
-        decision = await _waits.approve(steps, name, name.removeprefix("#approval 1:"), question, risk, timeout, returns)
+        decision = await _waits.approve(
+            steps, name, name.removeprefix("#approval 1:"), question, risk, timeout, returns
+        )
         if not decision:
             used.pop(asked, None)
         return decision

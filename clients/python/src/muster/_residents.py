@@ -38,7 +38,7 @@ class Residents:
         return list(self._recalls.copy())
 
     async def wait(self, attempt: Attempt, wake: asyncio.Event) -> None:
-        """Returns when the task runs here again: once its wait has ended, or `wake` is set. Raises if the attempt ends."""
+        """Returns when the task runs here again, after its wait or `wake`. Raises if the attempt ends."""
         recalled = self._recalls[attempt] = asyncio.Event()
         attempt.may_be_resident = True
         attempt.clear_limit()
@@ -100,7 +100,7 @@ class Residents:
             log.debug("Task '%s' may resume a few seconds late: %s", task, error)
 
     def claim_fields(self, limits: Mapping[str, int], *, has_claimed: bool) -> Mapping[str, Any]:
-        """Narrows a claim. `limits`: by capability, how many handlers may wait. `has_claimed`: the last claim got tasks."""
+        """Narrows a claim. `limits`: how many handlers of each capability may wait. `has_claimed`: last time."""
         counts = Counter(attempt.task["capability"] for attempt in self._recalls)
         names = [name for name, limit in limits.items() if counts[name] < limit]
         if len(names) == len(limits):

@@ -398,7 +398,7 @@ async def _outlast(attempt: Attempt, handler: asyncio.Task[_End | None], grace: 
                 await attempt.call("progress", {"fraction": 0, "note": _OVERRUN_NOTE}, even_if_ended=True)
             log.warning(
                 "The handler of task '%s' has outlived its attempt, and keeps its locks, order key and limits until "
-                "it returns. Next: let it check context.cancelled, or free its locks with 'muster lock free --task %s'.",
+                "it returns. Next: let it check context.cancelled, or free the locks: 'muster lock free --task %s'.",
                 attempt.id,
                 attempt.id,
             )

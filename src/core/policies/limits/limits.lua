@@ -135,7 +135,9 @@ end
 -- Call before a running task is cancelled. Its slots stay in use until end_grace, or for `ms`.
 local function begin_grace(id, limit, ms)
   for _, use in ipairs(uses_of(limit)) do
-    if read_limit(use.key).concurrency and holds_slot(id, use.key) then set_stopping(use.key, id, now + ms) end
+    local stored = read_limit(use.key)
+    local has_slot = stored.stopping[id] or holds_slot(id, use.key)
+    if stored.concurrency and has_slot then set_stopping(use.key, id, now + ms) end
   end
 end
 

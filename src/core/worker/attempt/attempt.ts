@@ -125,6 +125,8 @@ export class Attempt implements Context, Host {
   explain: ((error: unknown) => void) | undefined;
   /** The input has matched its schema, so a later INVALID_INPUT is about something else. */
   hasCalledHandler = false;
+  /** Set by a library whose handler resumes from its own records, and so waits without memory. */
+  resumesFromRecords = false;
   /** Set by the executor. */
   caching: Caching | undefined;
   readonly #deps: AttemptDeps;
@@ -751,7 +753,8 @@ export class Attempt implements Context, Host {
 
   /** A workflow resumes from its history, and a graph from its checkpoint. */
   get isResident(): boolean {
-    return this.caching !== undefined && !this.#isWorkflow && this.#resources.steps?.skipsReplay !== true;
+    const isReplayed = this.#isWorkflow || this.resumesFromRecords || this.#resources.steps?.skipsReplay === true;
+    return this.caching !== undefined && !isReplayed;
   }
 
   reside(end: Suspension): Promise<void> {

@@ -16,7 +16,7 @@ import type { Host } from './host.js';
 import { isOutage, throughOutages } from './outage.js';
 import { renewKey } from './outdated.js';
 import { planRetry } from './run-code.js';
-import type { CodeStep, StepEnd } from './step.js';
+import { isOfApplication, type CodeStep, type StepEnd } from './step.js';
 import { traceCode } from './step-spans.js';
 import { encodeEffect, encodePartially, encodeValue } from './values.js';
 
@@ -246,8 +246,7 @@ export class CodeRunner {
   /** The step fails if a library or an HTTP agent needs a result that cannot be stored. */
   #endWith(step: CodeStep<unknown>, value: unknown): StepEnd {
     const { name, undo, checksum } = step;
-    // A library always reads the result, as when it passes that of a tool to a model.
-    const encode = step.role === undefined ? encodeEffect : encodeValue;
+    const encode = isOfApplication(step) ? encodeEffect : encodeValue;
     try {
       return {
         ...encode(value, `The result of step '${name}'`),

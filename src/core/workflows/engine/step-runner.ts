@@ -32,7 +32,7 @@ import { Registrar } from './registrar.js';
 import { canOutrun } from './repeats.js';
 import { ReplayTracker } from './replay-tracker.js';
 import { Sequencer } from './sequencer.js';
-import { isWork, KIND_NAMES, runningSince, type Step, type StepEnd, type UpdateStep, type WaitStep } from './step.js';
+import { isOfApplication, isWork, KIND_NAMES, runningSince, type Step, type StepEnd, type UpdateStep, type WaitStep } from './step.js';
 import { traceWaits } from './step-spans.js';
 import type { OutsideWait, Suspender } from './suspender.js';
 import type { TaskView } from './task-view.js';
@@ -247,8 +247,7 @@ export class StepRunner {
   #errorFor(step: Step, entry: StepEntry): unknown {
     if (!this.#thrown.has(entry.name)) return errorOf(entry, this.#classes);
     const original = this.#thrown.get(entry.name);
-    const isOfApplication = step.kind === 'step' && step.role === undefined && step.isBookkeeping !== true;
-    const isReplayed = this.#workflow !== undefined && isOfApplication && this.#host.turn === undefined;
+    const isReplayed = this.#workflow !== undefined && isOfApplication(step) && this.#host.turn === undefined;
     return isReplayed ? errorOf(entry, this.#classes) : original;
   }
 

@@ -166,6 +166,10 @@ export function beginExposed<T>(engine: Engine, make: () => Step<T>): Promise<T>
 export const pastStep = ({ kind, name, asked }: StepEntry): Step<StepEntry> =>
   ({ kind, name, asked, read: (entry: StepEntry) => entry }) as unknown as Step<StepEntry>;
 
+/** Whether the application has written the code of the step, and gets its outcome. A library reads those of its own. */
+export const isOfApplication = (step: Step): boolean =>
+  step.kind === 'step' && step.role === undefined && !step.recordsStart && !step.isBookkeeping;
+
 /** When the code of a step began, if it is already running in an HTTP agent. */
 export const runningSince = (step: Step): number | undefined => (step.kind === 'step' ? step.beganAt : undefined);
 

@@ -133,14 +133,14 @@ it('leaves a workflow that has run since its check', async () => {
 
 it('forces a workflow to move, but no task to a release that could not run it', async () => {
   const waits = (release: string) =>
-    workflow('mail', (_, flow) => flow.approval(`send ${release}`).then(() => release), { strict: false });
+    workflow('mail', (_, flow) => flow.step(`draft ${release}`, () => 1).then(() => flow.approval('send').then(() => release)), { strict: false });
   await deploy('r1', [waits('r1'), order('r1', () => 'book')], { tags: ['eu'] });
   const mail = await start('mail');
   await start('mail', {}, { requires: ['eu'] });
   await start('order', { kind: 'same' });
   expect(reasons(await move({ ids: [mail] }))).toEqual(['mail no_target']);
   await deploy('r2', [waits('r2'), order('r2', () => 'book', { version: '2' })]);
-  expect(reasons(await move({ ids: [mail] }))).toEqual(['mail unproven']);
+  expect(reasons(await move({ ids: [mail] }))).toEqual(['mail misfit']);
   expect(reasons(await move({ force: 'reviewed' }))).toEqual(['mail no_target', 'order follows', 'order no_target']);
   await approve(mail);
   expect(await result(mail)).toBe('r2');
