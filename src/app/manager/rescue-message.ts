@@ -5,14 +5,14 @@ import type { Delivery } from '../../base/bus/port.js';
 import { Malformed } from '../../base/errors/errors.js';
 import { hasLeftWaitlist } from '../../core/policies/backlog/waitlist/message.js';
 import { toClaim } from '../../core/queue/attempt/claim.js';
-import { copyOf } from '../../core/queue/deliver/copy.js';
 import { storeDelivery } from '../../core/queue/attempt/store-message.js';
+import { copyOf } from '../../core/queue/deliver/copy.js';
 import { decodeTask } from '../../core/queue/deliver/read-message.js';
 import type { Instance } from '../instance.js';
 import { rescueWaitlisted } from './waitlists.js';
 
 /**
- * A stored task gets another place, usually the list of its agent. One that Redis has lost goes to the queue of its
+ * A stored task moves to its pick list. One that Redis has lost goes to the queue of its
  * capability, whose reader stores it again. Safe to repeat. The caller acknowledges the delivery afterwards.
  */
 export async function rescueMessage(instance: Instance, delivery: Delivery): Promise<void> {

@@ -9,12 +9,7 @@ import { Memoized } from '../../../base/async/memoized.js';
 import { reportFailure, type Service } from '../../../base/async/service.js';
 import { COPY_HEADER, STORED_HEADER } from '../../../base/bus/names.js';
 import type { HeaderValue, OutgoingMessage, QueueState } from '../../../base/bus/port.js';
-import {
-  exchangeName,
-  ladderTopology,
-  taskKey,
-  taskQueue,
-} from '../../../base/bus/topology.js';
+import { exchangeName, ladderTopology, taskKey, taskQueue } from '../../../base/bus/topology.js';
 import { BrokerRefused } from '../../../base/errors/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { splitTaskId } from '../../../base/names.js';
@@ -28,7 +23,7 @@ import { isAssigned } from './assigned/sender.js';
 import { Confirmations, messageOf } from './confirmations.js';
 import type { DispatcherDeps, Sending } from './deps.js';
 import { type Deferrals, type RelayOutlet, relay } from './relay.js';
-import { SECOND_CHECK_MS } from './rules/outbox.js';
+import { HANDED_OVER_MS, SECOND_CHECK_MS } from './rules/outbox.js';
 
 /** The limit on concurrent publishes, far below the publisher's limit. Further messages wait in `#waiting`. */
 const MAX_ACTIVE = 1024;
@@ -150,7 +145,10 @@ export class Dispatcher {
       return this.#publishFailed(task, tries, error);
     }
     emitter.emit('task.dispatched', { task: task.id, capability: task.capability, exchange, routing_key: routingKey });
-    this.#confirmations.add({ ...messageOf(task, task.checks), isNew: true });
+    this.#confirmations.add(
+      { ...messageOf(task, task.checks), isNew: true },
+      task.isHandedOver ? HANDED_OVER_MS : undefined,
+    );
   }
 
   /** Gives the task up, schedules another try, or throws, which leaves the task to the relays. */

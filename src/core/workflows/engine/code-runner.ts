@@ -16,7 +16,7 @@ import type { Host } from './host.js';
 import { isOutage, throughOutages } from './outage.js';
 import { renewKey } from './outdated.js';
 import { planRetry } from './run-code.js';
-import { isOfApplication, type CodeStep, type StepEnd } from './step.js';
+import { type CodeStep, isOfApplication, type StepEnd } from './step.js';
 import { traceCode } from './step-spans.js';
 import { encodeEffect, encodePartially, encodeValue } from './values.js';
 

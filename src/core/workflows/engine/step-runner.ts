@@ -32,7 +32,16 @@ import { Registrar } from './registrar.js';
 import { canOutrun } from './repeats.js';
 import { ReplayTracker } from './replay-tracker.js';
 import { Sequencer } from './sequencer.js';
-import { isOfApplication, isWork, KIND_NAMES, runningSince, type Step, type StepEnd, type UpdateStep, type WaitStep } from './step.js';
+import {
+  isOfApplication,
+  isWork,
+  KIND_NAMES,
+  runningSince,
+  type Step,
+  type StepEnd,
+  type UpdateStep,
+  type WaitStep,
+} from './step.js';
 import { traceWaits } from './step-spans.js';
 import type { OutsideWait, Suspender } from './suspender.js';
 import type { TaskView } from './task-view.js';

@@ -133,7 +133,11 @@ it('leaves a workflow that has run since its check', async () => {
 
 it('forces a workflow to move, but no task to a release that could not run it', async () => {
   const waits = (release: string) =>
-    workflow('mail', (_, flow) => flow.step(`draft ${release}`, () => 1).then(() => flow.approval('send').then(() => release)), { strict: false });
+    workflow(
+      'mail',
+      (_, flow) => flow.step(`draft ${release}`, () => 1).then(() => flow.approval('send').then(() => release)),
+      { strict: false },
+    );
   await deploy('r1', [waits('r1'), order('r1', () => 'book')], { tags: ['eu'] });
   const mail = await start('mail');
   await start('mail', {}, { requires: ['eu'] });
