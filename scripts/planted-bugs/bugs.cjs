@@ -24,7 +24,7 @@ module.exports = {
   G3: {
     effect: 'The progress of an older attempt is accepted',
     file: 'src/core/queue/attempt/progress.lua',
-    correct: "task.state ~= 'running' or task.token ~= token",
+    correct: 'not accepts_token(task, token)',
     faulty: "task.state ~= 'running'",
     test: TASK_STORE,
     title: 'rejects the result of a stale attempt',

@@ -30,7 +30,7 @@ _STUCK_AFTER = 1
 _CANCEL_GRACE = 30
 _RENEW_GRACE: float = 10
 _WARN_AFTER_RENEWALS = 3
-_OVERRUN_NOTE = "has timed out, but its handler does not return"
+_OVERRUN_NOTE = "attempt {} has timed out, but its handler does not return"
 """`muster status` names the tasks with this note."""
 
 _End = dict[str, Any]
@@ -394,8 +394,9 @@ async def _outlast(attempt: Attempt, handler: asyncio.Task[_End | None], grace: 
     while not (await asyncio.wait([handler], timeout=_RENEW_GRACE))[0]:
         await _extend_grace(attempt, grace)
         if (renewals := renewals + 1) == _WARN_AFTER_RENEWALS:
+            note = _OVERRUN_NOTE.format(attempt.task["attempt"])
             with suppress(MusterError):  # The task may have been cancelled.
-                await attempt.call("progress", {"fraction": 0, "note": _OVERRUN_NOTE}, even_if_ended=True)
+                await attempt.call("progress", {"fraction": 0, "note": note}, even_if_ended=True)
             log.warning(
                 "The handler of task '%s' has outlived its attempt, and keeps its locks, order key and limits until "
                 "it returns. Next: let it check context.cancelled, or free the locks: 'muster lock free --task %s'.",

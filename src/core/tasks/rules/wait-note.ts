@@ -4,4 +4,5 @@
 export const WAIT_NOTE = 'waits for ';
 
 /** Its progress note while its attempt has timed out, and cannot end because the handler does not return. */
-export const OVERRUN_NOTE = 'has timed out, but its handler does not return';
+export const overrunNote = (attempt: number): string =>
+  `attempt ${attempt} has timed out, but its handler does not return`;

@@ -5,7 +5,7 @@
 import { onAbort } from '../../../base/async/on-abort.js';
 import { inBackground } from '../../../base/async/service.js';
 import { GRACE_MS } from '../../queue/attempt/grace.js';
-import { OVERRUN_NOTE } from '../../tasks/rules/wait-note.js';
+import { overrunNote } from '../../tasks/rules/wait-note.js';
 import type { Attempt } from './attempt.js';
 
 const RENEW_MS = GRACE_MS / 3;
@@ -20,7 +20,7 @@ export function prolongGraceUntil(returned: Promise<void>, attempt: Attempt): vo
         `The handler has ignored its signal for ${GRACE_MS / 1000} s, and keeps its locks, order key and limits until it returns. Pass context.signal to what it calls. To let the next task start, stop its agent, or free its locks with 'muster lock free --task ${id}'`,
       );
     if (elapsedMs === GRACE_MS)
-      inBackground(emitter, 'note an overrun', ports.tasks.progress(id, token, 0, OVERRUN_NOTE));
+      inBackground(emitter, 'note an overrun', ports.tasks.progress(id, token, 0, overrunNote(attempt.attempt)));
     inBackground(emitter, 'prolong a grace period', ports.tasks.extend(id, token, GRACE_MS));
     cancel = ports.clock.after(RENEW_MS, () => renew(elapsedMs + RENEW_MS));
   };

@@ -9,7 +9,7 @@
 
 local before = tonumber(ARGV[4])
 -- As in tasks/rules/wait-note.ts.
-local WAIT_NOTE, OVERRUN_NOTE = '^waits for ', 'has timed out, but its handler does not return'
+local WAIT_NOTE, OVERRUN_NOTE = '^waits for ', 'attempt %s has timed out, but its handler does not return'
 
 -- -> ms | nil: it has a timeout, or waits for a task or a lock
 local function quiet_since(task)
@@ -24,14 +24,15 @@ for i = 5, #ARGV do
   local ids = redis.call('SMEMBERS', KEY.held(instance))
   held[#held + 1] = { instance, #ids }
   for _, id in ipairs(ids) do
-    local task = HMGET(KEY.task(id), TASK.capability, TASK.started_at, TASK.active_at, TASK.timeout, TASK.progress_note)
+    local key = KEY.task(id)
+    local task =
+      HMGET(key, TASK.capability, TASK.attempt, TASK.started_at, TASK.active_at, TASK.timeout, TASK.progress_note)
     if task.capability then
       counts[task.capability] = (counts[task.capability] or 0) + 1
       local since = quiet_since(task)
       -- The note outlasts its attempt.
-      local timed_out_at = task.progress_note == OVERRUN_NOTE and task.timeout and task.started_at + task.timeout
-      if timed_out_at and timed_out_at < now then
-        quiet[#quiet + 1] = { id, task.capability, instance, timed_out_at, 1 }
+      if task.progress_note and task.progress_note == OVERRUN_NOTE:format(task.attempt or '') then
+        quiet[#quiet + 1] = { id, task.capability, instance, tonumber(task.started_at) or now, 1 }
       elseif since and since <= before then
         quiet[#quiet + 1] = { id, task.capability, instance, since }
       end

@@ -14,7 +14,7 @@ export interface QuietAttempt {
   readonly capability: string;
   readonly instance: string;
   readonly since: number;
-  /** Instead, it has timed out at that time, and its handler has not returned. */
+  /** Instead, it has started at that time and timed out, and its handler has not returned. */
   readonly isOverrun?: true;
 }
 

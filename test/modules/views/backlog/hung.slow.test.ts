@@ -82,6 +82,18 @@ it.each<[string, Given, minutes: number, isHung: boolean]>([
   60_000,
 );
 
+it('a handler that has timed out, and keeps its order key by not returning, is hung', async () => {
+  const world = await ManualWorld.open();
+  const job = capability('job', { timeoutMs: 1000 }).handle(() => sleep(world.clock, 2 * MINUTE));
+  const worker = await agent('ann', job).start(world.client);
+  const { id } = await world.until(world.client.submit('job', {}, { orderKey: 'k', retry: { max_attempts: 1 } }));
+  await world.advance(MINUTE);
+  const { needs } = overviewOf(await new FleetReader().read(storeReader(world.client.instance)));
+  expect(needs).toMatchObject([{ kind: 'hung', task: id, count: 1 }]);
+  await world.until(worker.stop());
+  await world.close();
+});
+
 it('shows that another capability occupies the slots for which a task waits', async () => {
   const world = await ManualWorld.open();
   const offers = ['first', 'second'].map((name) => capability(name).handle(() => sleep(world.clock, 10_000)));

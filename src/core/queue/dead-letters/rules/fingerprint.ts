@@ -24,7 +24,7 @@ const IGNORED: readonly (readonly [RegExp, string])[] = [
   // A refusal is the same failure before and after its task has begun. See attempt/begun-work.ts.
   [/( is not valid: .*?) Any finished steps stand, .*/s, '$1 Nothing was done with it; correct it and send it again.'],
   [/ Any finished steps stand, .*/s, ''],
-  [/\.? Retries and replays get the recorded answer of .*/s, ''],
+  [/\.? (?:A replay gets|Retries and replays get) the recorded answer of .*/s, ''],
 ];
 
 const replaceAll = (text: string, rules: typeof IGNORED): string =>
