@@ -2,6 +2,7 @@
 // engine and core/adapter/ get the same object, and use more of it than `Context` shows.
 
 import { markHandled } from '../../../base/async/mark-handled.js';
+import { untilAborted } from '../../../base/async/on-abort.js';
 import type { RetryPolicy } from '../../../base/async/retry.js';
 import { inBackground, reportFailure } from '../../../base/async/service.js';
 import type { Calls, HandlerCalls } from '../../../base/calls.js';
@@ -36,6 +37,7 @@ import { acquiredBy, isStricter, readBy, type Untrusted, untrustedFrom } from '.
 import type { TaskMessage } from '../../tasks/contract.js';
 import type { EarlyEnd, Host, Stop, Suspension, WorkGuard } from '../../workflows/engine/host.js';
 import { throughOutages } from '../../workflows/engine/outage.js';
+import { fitted, MAX_ONCE_KEY, repeatedKey } from '../../workflows/engine/repetitions.js';
 import { snapshotOf } from '../../workflows/engine/snapshot.js';
 import type { OpenSteps, TaskSteps } from '../../workflows/engine/task-steps.js';
 import type { Stored } from '../../workflows/engine/values.js';
@@ -48,7 +50,9 @@ import type { AttemptBudget } from './budget.js';
 import type { AttemptChunks } from './chunks.js';
 import type { Context, Log } from './context.js';
 import { dependenciesOf } from './dependencies.js';
+import { EffectKeys } from './effect-keys.js';
 import { Effects } from './effects.js';
+import { hasEverFailed } from './failure-records.js';
 import { AttemptGate } from './gate.js';
 import { askToContinue } from './hold.js';
 import type { Lifetime } from './lifetime.js';
@@ -68,6 +72,8 @@ import { AttemptWaits, type WaitDeps } from './waits.js';
 /** The maximum timeout of a task. */
 const MAX_MS = 7 * 86_400_000;
 
+const effectKey = (key: string): string => (typeof key === 'string' ? fitted(key, MAX_ONCE_KEY) : key);
+
 export interface AttemptDeps extends WaitDeps {
   readonly instance: string;
   readonly release: string | undefined;
@@ -86,7 +92,7 @@ export interface AttemptDeps extends WaitDeps {
   ) => Client;
 }
 
-type Caching = Pick<Host, 'mayCache' | 'cache' | 'isCached'>;
+type Caching = Pick<Host, 'mayCache' | 'cache' | 'isCached' | 'reside' | 'recall'>;
 
 /** Follows the code of an attempt's steps. */
 export interface RunWatcher {
@@ -107,7 +113,8 @@ export class Attempt implements Context, Host {
   readonly agent: string;
   /** Names the submission until the attempt's span begins, and without an SDK. */
   traceparent: string;
-  readonly priority: Priority;
+  /** An operator may change it while the handler waits. */
+  priority: Priority;
   startedAt: number;
   readonly lockHolder: AttemptHolder;
   /** Set if this is the context of a workflow. */
@@ -118,6 +125,8 @@ export class Attempt implements Context, Host {
   explain: ((error: unknown) => void) | undefined;
   /** The input has matched its schema, so a later INVALID_INPUT is about something else. */
   hasCalledHandler = false;
+  /** Set by a library whose handler resumes from its own records, and so waits without memory. */
+  resumesFromRecords = false;
   /** Set by the executor. */
   caching: Caching | undefined;
   readonly #deps: AttemptDeps;
@@ -129,6 +138,7 @@ export class Attempt implements Context, Host {
   #client: Client | undefined;
   #log: Log | undefined;
   #gate: AttemptGate | undefined;
+  #effectKeys: EffectKeys | undefined;
   #watchers: Set<RunWatcher> | undefined;
   #untrusted: Untrusted | undefined;
   #isFailureCountReset = false;
@@ -217,13 +227,20 @@ export class Attempt implements Context, Host {
   get client(): Client {
     this.lockHolder.waitFor ??= this.lockWait;
     this.#client ??= this.#deps.clientFor(
-      withLiveMark({ ...originBelow(this.id, this.#task), mayDecide: this.mayDecide }, this),
+      this.#origin(),
       (id, wait, signal) => this.#waits.withClient(id, wait, signal),
       this.lockHolder,
       this.calls,
       this.#handlerCalls(),
     );
     return this.#client;
+  }
+
+  #origin(): Origin {
+    const origin = withLiveMark({ ...originBelow(this.id, this.#task), mayDecide: this.mayDecide }, this);
+    const first = origin.priority;
+    const priority = () => (toPriority(first) === this.priority ? first : this.priority);
+    return Object.defineProperty(origin, 'priority', { get: priority });
   }
 
   #handlerCalls(): HandlerCalls {
@@ -283,6 +300,7 @@ export class Attempt implements Context, Host {
       handler: {
         gated: (write) => this.gate.write(write),
         overrun: () => this.#lifetime.overrun,
+        isWorkflow: () => this.#isWorkflow,
         epoch: () => [this.capability, this.message.edited_in, this.#resources.steps?.workflow?.execution.reached],
         refuse: (error) =>
           this.#lifetime.isAborted ? error : this.#lifetime.leave(error, failureOf(error, clock.now())),
@@ -470,7 +488,7 @@ export class Attempt implements Context, Host {
   ): Promise<Stored<T>> => {
     refuseOptions('context.once', surplus);
     const group = () => (promise as OperationPromise<Stored<T>>).group;
-    const promise: Promise<Stored<T>> = this.watch('context.once', key, this.#once(key, act, group));
+    const promise: Promise<Stored<T>> = this.watch('context.once', key, this.#once(effectKey(key), act, group));
     return promise;
   };
 
@@ -495,15 +513,36 @@ export class Attempt implements Context, Host {
     // A library has swallowed the error that fails this attempt, and returned an incomplete result.
     if (this.#resources.steps?.aborted !== undefined)
       return markHandled(Promise.reject(this.#resources.steps.aborted.error));
+    const pass = this.calls.node ?? this.calls.pass ?? this;
+    this.#effectKeys ??= new EffectKeys();
+    const earlier = this.#effectKeys.conflict(pass, key);
+    if (earlier === undefined) return this.#effect(pass, key, group, run);
+    const refusal = repeatedKey('once', key);
+    if (earlier.hasRun || this.#task.grant.attempt === 1) return Promise.reject(refusal);
+    // Release 0.7 gave both calls one result. A handler that it has left waiting resumes without a failure.
+    return this.#deps.tasks
+      .find(this.id)
+      .then((task) => (hasEverFailed(task) ? Promise.reject(refusal) : this.#effect(pass, key, group, run)));
+  }
+
+  #effect<T>(
+    pass: object,
+    key: string,
+    group: () => object | undefined,
+    run: (key: string, idempotencyKey: string, step?: string) => Promise<T>,
+  ): Promise<Stored<T>> {
     const guard = this.workGuard;
     const repeatable = this.calls.onEffect(key, group);
-    const guarded = async (idempotencyKey: string): Promise<T> => {
-      if (guard !== undefined) await guard.beforeWork();
-      return repeatable(() => run(key, idempotencyKey, guard === undefined ? key : undefined));
-    };
-    const start = () => this.effects.once(key, guarded, this.files);
     const work = this.order.begin(this.#deps.clock.monotonic());
-    const effect = guard === undefined ? start() : guard.around(start);
+    const effect = this.#effectKeys!.follow(pass, key, (onRun) => {
+      const guarded = async (idempotencyKey: string): Promise<T> => {
+        onRun();
+        if (guard !== undefined) await guard.beforeWork();
+        return repeatable(() => run(key, idempotencyKey, guard === undefined ? key : undefined));
+      };
+      const start = () => this.effects.once(key, guarded, this.files);
+      return guard === undefined ? start() : guard.around(start);
+    });
     const receive = (): void => this.order.receive(work);
     effect.then(receive, receive);
     return this.gate.result(effect);
@@ -528,6 +567,7 @@ export class Attempt implements Context, Host {
       signal: this.signal,
       isOver: () => this.#lifetime.isAborted || !this.#lifetime.isOpen,
       graph: () => this.calls.graph,
+      waitInMemory: (end) => (this.isResident ? untilAborted(this.reside(end), this.signal) : undefined),
       suspend: (end) => this.suspend({ ...end, keepsLocks: this.#resources.steps?.workflow !== undefined }),
     });
     return this.#resources.budget;
@@ -707,12 +747,31 @@ export class Attempt implements Context, Host {
     return this.caching?.isCached === true;
   }
 
-  /** Cached code continues in this attempt. */
+  get #isWorkflow(): boolean {
+    return this.#offer?.record.tags.includes(WORKFLOW_TAG) === true || this.#resources.steps?.workflow !== undefined;
+  }
+
+  /** A workflow resumes from its history, and a graph from its checkpoint. */
+  get isResident(): boolean {
+    const isReplayed = this.#isWorkflow || this.resumesFromRecords || this.#resources.steps?.skipsReplay === true;
+    return this.caching !== undefined && !isReplayed;
+  }
+
+  reside(end: Suspension): Promise<void> {
+    return this.caching!.reside(end);
+  }
+
+  recall(): void {
+    this.caching?.recall();
+  }
+
+  /** The code that was in memory continues in this attempt. */
   onResumed({ attempt }: Grant): void {
     this.attempt = attempt;
     this.startedAt = this.#deps.clock.monotonic();
     this.#log = undefined;
     this.#resources.waits?.renewLoan();
+    if (this.isResident) this.#resources.steps?.onResumed();
   }
 
   onCaughtUp(): void {

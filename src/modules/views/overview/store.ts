@@ -14,6 +14,8 @@ export interface QuietAttempt {
   readonly capability: string;
   readonly instance: string;
   readonly since: number;
+  /** Instead, it has started at that time and timed out, and its handler has not returned. */
+  readonly isOverrun?: true;
 }
 
 /** An unfinished task that probably crashes its agents. */
