@@ -24,6 +24,7 @@ import type { AgentCard, AgentRecord } from '../../core/registry/contract.js';
 import { joinAsReplica } from '../../core/registry/replicas.js';
 import type { RegistryChange } from '../../core/registry/store.js';
 import { type AgentOptions, cardOf } from '../../core/worker/agent-options.js';
+import { MAX_WAITING } from '../../core/worker/attempt/slot-lender.js';
 import type { Offer } from '../../core/worker/capability.js';
 import type { Draining } from '../../core/worker/draining.js';
 import {
@@ -43,7 +44,6 @@ import { endOnSignal } from '../client/signals.js';
 import type { Instance } from '../instance.js';
 import { checkOffer } from './check-offer.js';
 
-const MAX_WAITING = 10_000;
 /** Two reaper rounds, after which the reaper has rescued the tasks of this instance and removed it. */
 const REAPED_MS = 2500;
 /** How long a stop waits for the broker to delete a queue that also expires. */
@@ -214,7 +214,7 @@ export class RunningAgent {
     await whileJoining(ports, this.id, names, async () => {
       await declareAgentQueues(this.#instance, this.id, names);
       this.#offs.push(outcomes.onCancel((id, reason) => this.#intake.runner.abandon(id, TaskCancelled(id, reason))));
-      this.#offs.push(outcomes.onRecall((id) => this.#intake.cache.recall(id)));
+      this.#offs.push(outcomes.onRecall((id) => this.#intake.recall(id)));
       mailbox.add({ onRequest: (event, message) => this.#responder.answer(event, message) });
       await waitForAll([this.#intake.openCapabilities.start(), this.#join(), this.#broadcasts.start(this.id)]);
     });

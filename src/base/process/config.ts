@@ -266,7 +266,7 @@ export const settings = z.object({
       "on: while no manager runs, an agent with the SDK runs one in its own process, if its login has a manager's permissions. off: it never does.",
   }),
   MUSTER_MAX_HOPS: number(32, 1, 1000).meta({
-    description: 'Maximum depth of tasks that submit tasks. Guards against infinite loops.',
+    description: 'Maximum number of unfinished tasks above a new task. Guards against infinite recursion.',
   }),
   MUSTER_MAX_DESCENDANTS: number(100_000, 1, 1_000_000_000).meta({
     description:
@@ -293,7 +293,7 @@ export const settings = z.object({
   }),
   MUSTER_ASSIGN: z.enum(['on', 'off']).default('on').meta({
     description:
-      'on: a new task, or the successor of a finished one, may go directly to an agent with a free slot. off: this agent takes every ordinary task from its priority queue, and its peers are assigned no tasks of its capabilities. Set it on all agents.',
+      'on: a task may go directly to an agent with a free slot. off: this agent takes every ordinary task from its priority queue, and its peers are assigned no tasks of its capabilities. Set it on all agents.',
   }),
   MUSTER_CLOUDEVENTS: z
     .enum(['off', 'binary'])

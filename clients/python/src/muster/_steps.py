@@ -26,6 +26,7 @@ from ._loop import ObservedTask, Observer, observer, pause
 from ._open_work import WAITS, OpenWork
 from ._outcomes import instead_of, outcome_of
 from ._readings import HandlerReadings, Readings
+from ._repetitions import Repetitions
 from ._step_code import Code, Placeholder, idempotency_key, not_supported, running_step
 from ._step_errors import causes_of, rebuilt_error
 from ._step_state import Step
@@ -88,7 +89,8 @@ class Steps:
         self.effects: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         """Concurrent calls of once() with one key run it once. Keys that begin with '#' order other calls."""
         self.used_keys: dict[object, object] = {}
-        """The arguments of the context's waits, by scope, method and key."""
+        """The arguments of the context's waits and the states of its effects, by scope, method and key."""
+        self.repetitions: defaultdict[object, Repetitions] = defaultdict(Repetitions)
         self.failures = CaughtFailures(attempt)
         self.libraries: dict[type, Any] = {}
         """What integrations keep for this attempt, by its class."""
@@ -111,6 +113,8 @@ class Steps:
         self._is_strict = is_strict
         self._renews_keys = renews_keys
         self._received = 0
+        self._acted_after = -1
+        """`_received` when the code last began work that is no step."""
         self._last: tuple[str, float] | None = None
         self._errors: list[tuple[str, Exception]] = []
         self._raised_in: list[tuple[str, Exception, asyncio.Task[Any] | None]] = []
@@ -134,7 +138,13 @@ class Steps:
     @functools.cached_property
     def _turns(self) -> Turns:
         """Created on first use: it forms a reference cycle, whose collection would slow down every short task."""
-        return Turns(self.attempt, self.versions, self._instead_of, self._is_strict, self._renews_keys)
+        options = (self._is_strict, self._renews_keys)
+        return Turns(self.attempt, self.versions, self._instead_of, *options, lambda: self.is_resident)
+
+    @property
+    def is_resident(self) -> bool:
+        """Whether the code waits in memory. A workflow resumes from its history instead, and a graph from its state."""
+        return self.versions is None and self.is_replayed and self.attempt.reside is not None
 
     async def call(self, verb: str, body: Mapping[str, Any]) -> Json:
         await self.readings.save()
@@ -189,6 +199,7 @@ class Steps:
         """For work that is no step, and must end before the task does. `holds`: it also prevents a suspension."""
         ended: asyncio.Future[None] = self.attempt.loop.create_future()
         self._add_work(ended)
+        self._acted_after = self._received
         try:
             with self.hold() if holds else nullcontext():
                 yield
@@ -228,6 +239,15 @@ class Steps:
     def expects(self, name: str) -> bool:
         """Whether the replay has yet to deliver the end of this step."""
         return any(completion["name"] == name for completion in self._expected)
+
+    @property
+    def is_behind(self) -> bool:
+        """Whether the history has steps that the code has not reached."""
+        return bool(self._expected or self._expected_waits)
+
+    def has_recorded(self, name: str) -> bool:
+        """Whether the code has yet to reach this step, or the first of this group."""
+        return any(each in self._expected_waits or self.expects(each) for each in (name, f"{name}/0"))
 
     def output_of(self, completion: Mapping[str, Any]) -> Any:
         """Raises the error of a step that has failed."""
@@ -461,6 +481,13 @@ class Steps:
     async def _suspend(self) -> Json:
         """Returns if there is news, or when the task has resumed with its code in memory."""
         self.failures.pass_all()
+        if self.is_resident and (reside := self.attempt.reside) is not None:
+            self.attempt.may_be_resident = True
+            answer = await self._take_turn({"mode": "suspend"})
+            if "resident" in answer:
+                await reside(self.attempt, self._news)
+            self.attempt.may_be_resident = False
+            return answer
         cache = self.attempt.cache
         if cache is None or self.versions is None or _replays.forced or "fit" in self.changes.report():
             return await self._take_turn({"mode": "suspend"})
@@ -578,8 +605,8 @@ class Steps:
             _replays.forced and name in self._open and _replays.forced.is_due(self.attempt, self._open[name].command)
         ):
             return
-        # The API would count it as an interruption of a single attempt.
-        if self.versions is None and self.attempt.task["max_attempts"] == 1:
+        # No wait restarts a plain handler. For a graph with a single attempt, this would be an interruption.
+        if self.is_resident or (self.versions is None and self.attempt.task["max_attempts"] == 1):
             return
         if not (self.is_held or any(step.code for step in self._open.values()) or self._is_working()):
             self.attempt.abort(Stopping(f"Task '{self.attempt.id}' is replayed after the wait '{name}'."))
@@ -651,6 +678,7 @@ class Steps:
             "failed": [name for name, step in self.begun.items() if has_failed(step)],
             "causes": [*causes, *self.timers.to_restart(thrown)],
             "retried": [name for name in causes if "retry" in self.begun[name].command],
+            "has_acted": self._acted_after == self._received,
         }
         unusable = [name for given, names in self.rejections if any(given is each for each in thrown) for name in names]
         final = (await self._end_turn(end, self.open_steps, unusable))["error"]

@@ -76,6 +76,9 @@ local UNCONFIRMED = '0'
 -- A task that is not stored counts as ended.
 local function is_final(state) return not state or state == 'completed' or state == 'dead' or state == 'cancelled' end
 
+-- Whether the code that has this token may write. `task` needs the fields state, token and resident.
+local function accepts_token(task, token) return (task.state == 'running' or task.resident) and task.token == token end
+
 local function next_attempt(task) return (tonumber(task.attempt) or 0) + 1 end
 
 -- Matches the priority in a body. The field precedes all text that users choose.
@@ -107,8 +110,11 @@ local function notify(instance, json)
   list[size + 1], list[size + 2] = size == 0 and '[' or ',', json
 end
 
+-- The described tasks that this call has made ready (deliver/place.lua), and whether they have several classes.
+local placed = { tasks = {}, is_mixed = false }
+
 local function flush_notices()
-  if is_loaded('lists') then lazy.lists.announce() end
+  if placed.is_mixed or is_loaded('lists') then lazy.lists.announce() end
   for instance, list in pairs(notices) do
     -- Concatenate once, because Lua reads every byte of each string that it creates.
     list[#list + 1] = ']'

@@ -251,6 +251,10 @@ export const queueFields = {
   labels: json('lb', 'JSON of its labels, including inherited ones'),
   detached: flag('dt', '1: a cancellation from above stops at it'),
   expects_children: flag('ec', '1: a caller has named it as a parent before its first attempt'),
+  shared_with: text(
+    'shw',
+    'ids of the other tasks that have submitted it too, separated by spaces; *: a client, or many',
+  ),
   detached_ancestor: text('da', 'nearest detached task above it'),
   untrusted: json('ut', 'JSON of its mark, if it is untrusted: the source, and the tasks that passed the mark on'),
   defaults: usual(
@@ -297,7 +301,8 @@ export const queueFields = {
     'wc',
     '1: its holder has kept its code in memory through a suspension, and `open` outlasts the next one',
   ),
-  recalled: flag('wr', '1: a cached task can resume, and its holder has been told'),
+  resident: flag('wm', '1: it is suspended, but its handler waits in the memory of its holder, and keeps its token'),
+  recalled: flag('wr', '1: a cached or resident task can resume, and its holder has been told'),
   wake: text('wk', 'token of the attempt that listens for new entries of its history, or "due" if there are some'),
   history_mark: text(
     'hm',

@@ -2,7 +2,9 @@
 // so a second record withdraws the first.
 
 import { digestOf } from '../../../base/json/digest.js';
+import type { TaskLookup } from '../../queue/task/lookup.js';
 import { CALL } from '../../queue/task/rules/reserved-keys.js';
+import type { Task } from '../../tasks/contract.js';
 import type { EffectStore } from '../../tasks/effects/store.js';
 
 export const recordOf = (...identity: readonly unknown[]): string => CALL + digestOf(identity);
@@ -18,4 +20,19 @@ export async function readFailures<T>(tasks: EffectStore, id: string, record: st
     if (failure === undefined) return failures;
     failures.push(withdrawal === undefined ? (JSON.parse(failure) as T) : null);
   }
+}
+
+/** Changes when an attempt fails or the task is replayed, but not when it waits or is interrupted. */
+export const retryOf = (task: Pick<Task, 'deaths' | 'failed_attempts' | 'rate_limited'> | undefined): string =>
+  `${task?.deaths ?? 0}.${(task?.failed_attempts ?? 0) + (task?.rate_limited ?? 0)}`;
+
+export const hasEverFailed = (task: Task | undefined): boolean =>
+  task === undefined || task.failed_attempts + task.lost_attempts + (task.deaths ?? 0) > 0;
+
+/** `submitted`: a task or a run. A run counts only if all of it was cancelled, since no task of it may run twice. */
+export async function wasCancelledWithTree(tasks: TaskLookup, submitted: unknown): Promise<boolean> {
+  const { id, tasks: members = [id] } = Object(submitted);
+  if (!Array.isArray(members) || !members.every((each) => typeof each === 'string')) return false;
+  const found = await tasks.findTreeTasks(members);
+  return found.length === members.length && found.every(({ reason }) => reason === 'tree_cancelled');
 }

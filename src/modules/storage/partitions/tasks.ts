@@ -81,6 +81,7 @@ const BY_ITS_ID = [
   'redrive',
   'repin',
   'resumeCached',
+  'resumeResident',
 ] as const;
 type Routed = (typeof BY_ID)[number] | (typeof BY_ITS_ID)[number];
 
@@ -120,7 +121,8 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
       const total = (kind: PickKind) =>
         CLASSES.map((priority) => sum(all.map(({ counts }) => counts[kind][priority]!)));
       const hasOverdueTimers = all.some((answer) => answer.hasOverdueTimers);
-      return { counts: { started: total('started'), new: total('new') }, hasOverdueTimers };
+      const held = sum(all.map((answer) => answer.held));
+      return { counts: { started: total('started'), new: total('new') }, held, hasOverdueTimers };
     },
     async pick(request) {
       const ready: ReadyTask[] = [];
