@@ -17,7 +17,7 @@ it('lets a running task finish and use the client, and then ends its agent', asy
   const closed = client.close();
   closing.resolve();
   await closed;
-  expect(await observer.task(id)).toMatchObject({ status: 'completed', output: 'running' });
+  expect(await observer.outcome(id)).toMatchObject({ attempt: 1, output: 'running' });
   expect(await running.ended).toBe('stopped');
   await observer.close();
 });

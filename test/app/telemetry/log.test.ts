@@ -193,6 +193,7 @@ const everything = {
   participants: ['a1', 'a2'],
   message: 't1.1',
   from: 'a1',
+  manager: 'manager-1',
 };
 
 it('logs tasks and requests at debug, problems at warn, and joins and departures at info', () => {
