@@ -47,13 +47,11 @@ export class MemoryWorld {
   /** @internal */
   readonly keys = MEMORY_KEYS;
   /** @internal */
-  readonly blobStore = new MemoryBlobStore();
+  readonly blobStore: MemoryBlobStore;
   /** The number of clients and agents that use the world. It is removed with the last one. */
   users = 0;
   /** The manager of this world, started with its first user. */
   manager: Promise<{ stop(): Promise<void> }> | undefined;
-  /** @internal */
-  readonly hasMemoryLimit: boolean;
   readonly #transport: Transport | undefined;
   readonly #policy: RetentionPolicy;
   readonly #threadIdleMs: number | undefined;
@@ -77,9 +75,9 @@ export class MemoryWorld {
       version: options.brokerVersion,
     });
     const { maxBytes } = options;
+    this.blobStore = new MemoryBlobStore(maxBytes);
     const limit = maxBytes === undefined ? undefined : { maxBytes, otherBytes: () => this.blobStore.bytes };
     this.server = new EmbeddedServer(this.clock, this.random, limit);
-    this.hasMemoryLimit = limit !== undefined;
     this.#transport = this.clock === systemClock ? yieldingTransport() : undefined;
     this.#policy = { ...DEFAULT_POLICY, tasksMs: options.retentionMs ?? DEFAULT_POLICY.tasksMs };
     this.#threadIdleMs = options.threadIdleMs;
@@ -147,7 +145,6 @@ export function portsOf(world: MemoryWorld, observe: (emitter: Emitter) => void 
   return {
     ...stores,
     world,
-    hasMemoryLimit: world.hasMemoryLimit,
     bus,
     feed,
     clock: world.clock,

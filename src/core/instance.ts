@@ -76,8 +76,6 @@ export interface ProcessPorts {
   readonly names: Names;
   /** For the thread that renews leases; undefined in memory. */
   readonly redis?: RedisPlace;
-  /** In memory: whether the store refuses new work when it is full. */
-  readonly hasMemoryLimit?: boolean;
   /** Set if MUSTER_POSTGRES_URL is set, but not in memory. */
   readonly postgres?: Postgres;
   /** Subscribes logs and metrics to an emitter. Called once per emitter. */
@@ -216,8 +214,7 @@ export abstract class CoreInstance {
       emitter,
       onEnded: (task) => this.dispatcher.ended(task),
     });
-    const isBounded = ports.redis !== undefined || ports.hasMemoryLimit === true;
-    this.watermark = new Watermark(clock, isBounded ? (partition) => ports.overviews.memory(partition) : undefined);
+    this.watermark = new Watermark(ports.clock, ports.redis && ((partition) => ports.overviews.memory(partition)));
     this.taskCommands = new TaskCommands({
       watermark: this.watermark,
       storeTime: () => ports.schedules.now(),
@@ -321,7 +318,12 @@ export abstract class CoreInstance {
   protected async start(): Promise<void> {
     this.#stopAlarms = recordAlarms(this.ports, this.emitter, this.id);
     try {
-      await waitForAll([this.#registerFormats(), this.#requireCurrentFleet(), this.mailbox.open(), this.outcomes.start()]);
+      await waitForAll([
+        this.#registerFormats(),
+        this.#requireCurrentFleet(),
+        this.mailbox.open(),
+        this.outcomes.start(),
+      ]);
     } catch (error) {
       // Other instances may share the ports, so remove everything that this one registered.
       await this.close();

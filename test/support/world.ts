@@ -278,7 +278,7 @@ export class World {
       .filter(
         (key) =>
           !own.has(key) &&
-          !/^[^:]+:(pulse:|breaker|openings:|queued:|label:#refused:|letter:|label:#letter-)/.test(key),
+          !/^[^:]+:(pulse:|throughput:|breaker|openings:|queued:|label:#refused:|letter:|label:#letter-)/.test(key),
       )
       .sort();
   }

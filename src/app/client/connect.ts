@@ -29,7 +29,7 @@ import { parts } from './parts.js';
 import { endOnSignal } from './signals.js';
 import { waitToStart } from './wait-to-start.js';
 
-/** Loaded by the first connection to servers, together with amqplib and ioredis. */
+/** @internal Loaded by the first connection to servers, together with amqplib and ioredis. */
 export const servers = () => require('./servers.js') as typeof import('./servers.js');
 
 /** Loads the engine on first use, so that a program that only declares capabilities does not. */

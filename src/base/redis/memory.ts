@@ -29,11 +29,7 @@ export interface MemoryUse {
 /** Reads the fields of INFO, as watermark.lua does. */
 export function memoryOf(info: Readonly<Record<string, string>>): MemoryUse {
   const bytes = (field: string): number => Number(info[field] ?? 0);
-  return {
-    used: bytes('used_memory') - bytes('mem_not_counted_for_evict'),
-    max: bytes('maxmemory'),
-    ...(info.embedded === '1' && { isEmbedded: true }),
-  };
+  return { used: bytes('used_memory') - bytes('mem_not_counted_for_evict'), max: bytes('maxmemory') };
 }
 
 /** The used fraction of `maxmemory`, or 0 if it is not set. */

@@ -1,4 +1,5 @@
 // The BlobStore in memory.
+import { storeFull } from '../../../base/redis/memory.js';
 import type { BlobStore } from './store.js';
 
 export class MemoryBlobStore implements BlobStore {
@@ -6,11 +7,19 @@ export class MemoryBlobStore implements BlobStore {
   readonly blobs = new Map<string, readonly Uint8Array[]>();
   /** The size of all blobs. Read-only for callers. */
   bytes = 0;
+  readonly #maxBytes: number;
+
+  /** A large input is written before the store can refuse its task, so the blobs need a limit of their own. */
+  constructor(maxBytes = Number.POSITIVE_INFINITY) {
+    this.#maxBytes = maxBytes;
+  }
 
   async put(key: string, content: AsyncIterable<Uint8Array>): Promise<void> {
     // Copied, since the writer may reuse its buffer.
     const chunks = await Array.fromAsync(content, (chunk) => Buffer.from(chunk));
-    this.bytes += sizeOf(chunks) - sizeOf(this.blobs.get(key));
+    const used = this.bytes + sizeOf(chunks) - sizeOf(this.blobs.get(key));
+    if (used > this.#maxBytes) throw storeFull({ used, max: this.#maxBytes, isEmbedded: true });
+    this.bytes = used;
     this.blobs.set(key, chunks);
   }
 

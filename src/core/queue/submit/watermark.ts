@@ -33,7 +33,7 @@ export class Watermark {
   readonly #readings = new Map<number, { until: number; readonly full: Promise<MemoryUse | undefined> }>();
   #lossy: MemoryUse | undefined;
 
-  /** Without `read`, the stores have no limit. */
+  /** Without `read`, the stores are in memory. */
   constructor(clock: Clock, read?: (partition: number) => Promise<MemoryUse | undefined>) {
     this.#clock = clock;
     this.#read = read;
