@@ -1,4 +1,4 @@
-// Tasks that another program publishes to the exchange, beside BullMQ, a bare consumer and release 0.6.0. Muster and BullMQ
+// Tasks that another program publishes to the exchange, beside BullMQ, a bare consumer and release 0.7.0. Muster and BullMQ
 // both keep their finished work.
 const { cpuOf, cpuRatio, splitOf, withCpu } = require('../cpu.cjs');
 const { begunOf, drainRate } = require('../marks.cjs');
@@ -7,7 +7,7 @@ const { openPublished, openTriggered, SLOTS } = require('../publishing.cjs');
 const { releaseRoot } = require('../release.cjs');
 const { compared, inTurn } = require('../rounds.cjs');
 
-const RELEASE = '66078be2f';
+const RELEASE = 'aa9270309';
 const UNCONFIRMED = 100;
 const COUNTS = { live: 30_000, backlog: 10_000 };
 /** For withCpu(): the whole measurement counts. */
@@ -125,7 +125,7 @@ async function queueTrigger(world) {
 }
 
 module.exports = {
-  'published-live': (world) => published(world, 'published-live', live, 1.5),
+  'published-live': (world) => published(world, 'published-live', live, 0.95),
   'published-backlog': (world) => published(world, 'published-backlog', backlog, 0.95),
   'published-floor': floor,
   'queue-trigger': queueTrigger,

@@ -1,17 +1,16 @@
-// Trivial tasks and the tasks of workflows, beside release 0.6.0: what the features added since then cost a task that
-// does not use them.
+// Trivial tasks on each path to a handler, and the tasks of workflows, beside release 0.7.0.
 const { join } = require('node:path');
 const { cpuOf, cpuRatio, withCpu } = require('../cpu.cjs');
 const { releaseRoot } = require('../release.cjs');
 const { compared, inTurn } = require('../rounds.cjs');
 
-const RELEASES = ['66078be2f'];
+const RELEASES = ['aa9270309'];
 /** The target allows a difference of 5%, which is less than that between two rounds of one version. */
 const ROUNDS_FACTOR = 3;
 const [WIDTH, DEPTH] = [100, 20];
 
 /** Starts a fleet of each version. `measure` gets the stage and one client, and resolves to a rate and CPU times. */
-const besideReleases = (figure, unit, measure) => async (world) => {
+const besideReleases = (figure, unit, measure, agents = 1) => async (world) => {
   const stage = world.stage();
   const roots = {
     muster: join(__dirname, '../..'),
@@ -24,7 +23,9 @@ const besideReleases = (figure, unit, measure) => async (world) => {
     const start = (role, ...args) =>
       stage.start(`${version} ${role}`, join(root, `bench/muster/${role}.cjs`), settings, ...args);
     await start('manager');
-    await start('agent', 'echo', ['bench-echo', 'bench-steps', 'bench-nothing'], { concurrency: 100 });
+    const offers = ['bench-echo', 'bench-steps', 'bench-nothing', 'bench-second-try'];
+    for (let n = 0; n < agents; n++)
+      await stage.start(`${version} agent-${n}`, join(root, 'bench/muster/agent.cjs'), settings, `echo-${n}`, offers, { concurrency: 100 / agents });
     const client = await start('client');
     clients.push(client);
     sides[version] = () => measure(world, stage, client);
@@ -43,11 +44,26 @@ const besideReleases = (figure, unit, measure) => async (world) => {
   });
 };
 
-const tasks = (window) =>
-  besideReleases(`release-window-${window}`, 'tasks/s', (world, stage, client) => {
-    const span = { ...world.span, window };
-    return withCpu(stage, span, () => client.ask('tasks', span));
-  });
+/** `submission`: the capability and the options. */
+const inWindow = (window, ...submission) => (world, stage, client) => {
+  const span = { ...world.span, window };
+  return withCpu(stage, span, () => client.ask('tasks', span, ...submission));
+};
+
+const tasks = (window) => besideReleases(`release-window-${window}`, 'tasks/s', inWindow(window));
+
+const balanced = (window) =>
+  besideReleases(`release-balanced-${window}`, 'tasks/s', inWindow(window, 'bench-echo', { route: 'least-connections' }), 2);
+
+/** The window is so wide that the delay does not limit the rate. */
+const retries = besideReleases('release-retries', 'tasks/s', inWindow(1000, 'bench-second-try'));
+
+const chain = besideReleases('release-chain', 'tasks/s', (_, stage, client) =>
+  withCpu(stage, { warmMs: 0, ms: 1 }, async () => {
+    const { tasks: count, ms } = await client.ask('run', 'chain', 1000);
+    return { count, rate: (1000 * count) / ms };
+  }),
+);
 
 const steps = besideReleases('release-steps', 'steps/s', (_, stage, client) =>
   withCpu(stage, { warmMs: 0, ms: 1 }, async () => {
@@ -60,5 +76,9 @@ module.exports = {
   'release-window-1': tasks(1),
   'release-window-10': tasks(10),
   'release-window-100': tasks(100),
+  'release-balanced-1': balanced(1),
+  'release-balanced-100': balanced(100),
+  'release-retries': retries,
+  'release-chain': chain,
   'release-steps': steps,
 };

@@ -8,7 +8,7 @@ const FIRST_MS = 150_000;
 const LAST_MS = 230_000;
 
 /**
- * Throughput of other work with 50,000 tasks in the delay ladder, relative to the same servers before and afterwards.
+ * Throughput of other work with 50,000 waiting retries, relative to the same servers before and afterwards.
  */
 async function retries(world) {
   const count = world.quick ? RETRIES / 10 : RETRIES;

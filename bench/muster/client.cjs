@@ -23,11 +23,11 @@ actor({
   },
   close: () => client.close(),
 
-  tasks: (span) =>
+  tasks: (span, capability = 'bench-echo', options = {}) =>
     drive(span, (done) => {
       asked += 1;
       client
-        .submit('bench-echo', body)
+        .submit(capability, body, options)
         .then((task) => client.result(task))
         .then((output) => done(output.items.length === body.items.length ? undefined : new Error('not an echo')), done);
     }),

@@ -1,4 +1,4 @@
-// An agent whose tasks fail once and then wait in the delay ladder for a given time, and the client that submits them.
+// An agent whose tasks fail once and then wait for a given time, and the client that submits them.
 // Its random numbers are fixed, so each task's backoff is known.
 const { actor } = require('../actor.cjs');
 const { now, percentile } = require('../measure.cjs');
