@@ -295,7 +295,7 @@ export class RemoteCall {
       let answered: Task | undefined;
       // When the answer was accepted, or why it was not.
       const sent = await this.#task.effects.once(key, async () => {
-        const response = await this.#orLater(() => this.#peer.answer(this.#caller, answer, task));
+        const response = await this.#orLater(() => this.#sendAnswer(answer, task));
         if (typeof response === 'string') return this.#peer.quote(this.#caller, response, MAX_PROBLEM);
         answered = 'id' in response ? response : task;
         await this.#recordResult(answered);
@@ -306,6 +306,18 @@ export class RemoteCall {
         return answered;
       }
       before = `rejected the answer with ${sent}, and `;
+    }
+  }
+
+  /** The question may have expired since the last poll. If the task has then ended, the answer is dropped. */
+  async #sendAnswer(answer: Outgoing, task: Task): Promise<Task | Message | string> {
+    try {
+      return await this.#peer.answer(this.#caller, answer, task);
+    } catch (error) {
+      if (codeOf(error) !== REFUSED) throw error;
+      const polled = await this.#peer.get(this.#caller, task.id);
+      if (polled === undefined || !this.#hasEnded(polled)) throw error;
+      return polled;
     }
   }
 
