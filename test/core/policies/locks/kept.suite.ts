@@ -140,7 +140,7 @@ export function testKeptLocks(make: () => Promise<KeptWorld>): void {
         expect((await world.locks.find('db:b'))!.holders).toMatchObject([{ task: 'w', instance: '' }]);
         expect(await world.store.repair({ id: 'w' })).toMatchObject({ done: [] });
         await readyAfter(100);
-        expect(await stage.statuses('w', 'next')).toEqual(['ready', 'limited']);
+        expect(await stage.statuses('w', 'next')).toEqual(['dispatched', 'limited']);
         tokens.push(await claim('w'));
       }
       await stage.settle('w', COMPLETE);
@@ -246,7 +246,7 @@ export function testKeptLocks(make: () => Promise<KeptWorld>): void {
       await world.locks.releaseOwned('w2', ['w2#db:a']);
       // Granted before its task suspends.
       await stage.settle('w3', waitFor('#lock:w3#db:a'));
-      expect(await stage.status('w3')).toBe('ready');
+      expect(await stage.status('w3')).toBe('dispatched');
     });
 
     it('is granted after a recovery, although its task does not poll', async () => {
