@@ -21,6 +21,7 @@ interface Help {
 
 export function helpFor(reason: WhyReason, snapshot: WhySnapshot): Help {
   const { task } = snapshot;
+  if (snapshot.whereabouts === 'unread' && snapshot.managers === 0) return startManager();
   if (task !== undefined && task.retired_by === task.id)
     return { hint: `muster dlq list --capability ${task.capability}` };
   if (task?.retired_by !== undefined) return { hint: `muster workflow show ${task.retired_by}` };
