@@ -182,7 +182,7 @@ export class VirtualWorld {
   }
 
   #configOf(settings: Settings): Config {
-    const all = { MUSTER_LOG_LEVEL: 'silent', ...this.#options.settings, ...settings };
+    const all = { MUSTER_LOG_LEVEL: 'silent', MUSTER_REPLICAS: 'off', ...this.#options.settings, ...settings };
     return isolatedConfig(Object.fromEntries(Object.entries(all).map(([name, value]) => [name, String(value)])));
   }
 

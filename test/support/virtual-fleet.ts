@@ -30,7 +30,7 @@ export class VirtualFleet {
       monotonic: () => this.clock.monotonic(),
       after: (...timer) => this.clock.after(...timer),
     };
-    const config = isolatedConfig({ MUSTER_LOG_LEVEL: 'silent', ...settings });
+    const config = isolatedConfig({ MUSTER_LOG_LEVEL: 'silent', MUSTER_REPLICAS: 'off', ...settings });
     const instance = await Instance.open({ ...own, clock }, config, name);
     return new Client(instance, () => instance.close().then(() => own.close()));
   }

@@ -61,3 +61,14 @@ it('warns, and does not stand in, if the agent lacks the PostgreSQL of the insta
   await warning();
   expect(w.seen('manager.stood_in')).toEqual([]);
 });
+
+it('lets a restarted worker recover the task and the id of its killed predecessor', async () => {
+  const killed = await w.spawnAgent('ann');
+  const task = await w.client.submit('work', { ms: 60_000 });
+  await w.until('task.started');
+  await killed.kill();
+  const work = capability('work').handle(() => 'recovered');
+  const { instance } = await w.join('ann', work, {}, { ...ON, MUSTER_REPLICAS: 'on' });
+  expect(await w.client.result(task)).toBe('recovered');
+  await w.until('agent.joined', { agent: 'ann', instance: instance.id });
+});
