@@ -333,6 +333,8 @@ export abstract class CoreInstance {
   }
 
   async #requireCurrentFleet(): Promise<void> {
+    // Like API keys, the list of processes is closed to the logins of agents and publishers.
+    if (!(await this.ports.permissions?.allows('apiKeys'))) return;
     const outdated = await this.ports.formats.outdated();
     if (outdated.length > 0) throw EarlierVersion(list(outdated));
   }
