@@ -156,7 +156,8 @@ registration = ask("agent.register", agent=card)
 if "heartbeat_seconds" not in registration:
     sys.exit("The card was refused, or the manager is older than 0.3.")
 beat(registration["heartbeat_seconds"])
-queues = [f"{prefix}.task.{capability}.p{priority}" for priority in range(4)] + [f"{prefix}.inbox.{agent}"]
+queues = [f"{prefix}.task.{capability}.p{priority}" for priority in range(4)]
+queues.insert(1, f"{prefix}.inbox.{agent}")  # the inbox has tasks of any class
 print("ready", flush=True)
 
 while not stopping:

@@ -49,10 +49,12 @@ export function redisNewTasks(
 
   async function submitBatch(items: readonly Submission[]): Promise<Reply[]> {
     const args: Argument[] = [];
+    // Tasks that are submitted together, as by a workflow, must not take the free slots from a more urgent one among them.
+    const mostUrgent = Math.min(...items.map(({ task }) => task.priority));
     for (const { task, context, digest, assigns } of items) {
       const { maxDescendants: max, root, watermark = '' } = context;
       args.push(watermark, max === undefined ? '' : `${max} ${root}`, lineageArgument(task, context));
-      args.push(...acceptedTask(task, context, digest, policies, assigns));
+      args.push(...acceptedTask(task, context, digest, policies, assigns && task.priority === mostUrgent));
     }
     return (await execute(scripts.submit, args)) as Reply[];
   }

@@ -1,6 +1,7 @@
 // The urgent tasks of a fan-out get the idle slots, wherever they stand in the run and however they are routed.
 
-import { agent, capability } from '../../../../src/index.js';
+import type { Offer } from '../../../../src/core/worker/capability.js';
+import { agent, capability, workflow } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
 
 const SLOTS = 3;
@@ -10,6 +11,36 @@ beforeEach(async () => {
   world = await ManualWorld.open();
 });
 afterEach(() => world.close());
+
+/** Resolves to the classes of the tasks that take the slots of 'ann'. */
+async function startAgents(plan: Offer = capability('plan').handle(() => null)): Promise<string[]> {
+  const started: string[] = [];
+  const work = capability('work').handle((_input, { priority, signal }) => {
+    started.push(priority);
+    return new Promise((resolve) => signal.addEventListener('abort', resolve));
+  });
+  await world.until(agent('ann', work, { concurrency: SLOTS, tags: ['eu'] }).start(world.client));
+  await world.until(agent('ben', plan).start(world.client));
+  await world.advance(1000);
+  return started;
+}
+
+it.each([{}, { requires: ['eu'] }, { route: 'least-connections' as const }])(
+  'the urgent tasks of a workflow start first, with the options %j',
+  async (route) => {
+    const started = await startAgents(
+      workflow('plan', (_, flow) =>
+        Promise.all([
+          ...[1, 2, 3, 4, 5].map((n) => flow.task(`low ${n}`, 'work', {}, { priority: 'P3' })),
+          ...[1, 2].map((n) => flow.task(`urgent ${n}`, 'work', {}, { priority: 'P0', ...route })),
+        ]),
+      ),
+    );
+    await world.until(world.client.submit('plan', {}));
+    await world.advance(1000);
+    expect(started.toSorted()).toEqual(['P0', 'P0', 'P3']);
+  },
+);
 
 describe.each([
   ['without a route', {}],
@@ -24,14 +55,7 @@ describe.each([
     ['more dependents than one call stores', 520, ['root']],
   ])('start by class among %s', async (_name, count, after) => {
     const { client } = world;
-    const started: string[] = [];
-    const work = capability('work').handle((_input, { priority, signal }) => {
-      started.push(priority);
-      return new Promise((resolve) => signal.addEventListener('abort', resolve));
-    });
-    await world.until(agent('ann', work, { concurrency: SLOTS, tags: ['eu'] }).start(client));
-    await world.until(agent('ben', capability('plan').handle(() => null)).start(client));
-    await world.advance(1000);
+    const started = await startAgents();
     const priorities = [...Array.from({ length: count }, () => 'P2' as const), 'P1', 'P0', 'P0'] as const;
     const tasks = priorities.map((priority, n) => ({ key: `t${n}`, capability: 'work', priority, after, ...route }));
     const submitted = await world.until(client.run({ tasks: [{ key: 'root', capability: 'plan' }, ...tasks] }));
