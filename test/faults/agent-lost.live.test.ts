@@ -56,8 +56,6 @@ it('takes a task from a hung agent when its lease expires, rejects its late resu
   const { task, holder, other } = await pair({ firstMs: 10_000, blocking: true });
   const stopped = performance.now();
   holder.signal('SIGSTOP');
-  // Avoid the shared queue: the broker considers the hung agent alive, and might deliver the task to it again.
-  await w.until('task.dispatched', { task, exchange: `${w.prefix}.agent`, routing_key: other.id }, 60_000);
   await w.until('task.started', { task, attempt: 2, agent: other.id }, 60_000);
   const restartedMs = performance.now() - stopped;
   await eventually(

@@ -43,7 +43,7 @@ const from = sourcesOf(LATEST);
     const body = Buffer.from(JSON.stringify({ capability: 'work', parameters: work({}), order_key: 'one' }));
     channel.publish(`${w.prefix}.task`, 'task.work.p2', body, { messageId: `published-${phase}`, persistent: true });
     await channel.waitForConfirms();
-    await eventually(() => w.client.runState(phase), Boolean);
+    await eventually(() => w.client.instance.ports.tasks.findRun(phase), Boolean);
     ids.push(`published-${phase}`, ...run.tasks.map(({ key }) => `${phase}.${key}`));
   }
 

@@ -141,11 +141,10 @@ export function testAssigning(stage: () => Stage): void {
       expect(holdersOf(await complete([{}, {}]))).toEqual(['ann-1', 'ben-1']);
     });
 
-    it('gives the free slots to the most urgent dependents', async () => {
+    it('assigns none among several classes, so that the agents choose', async () => {
       await open('ann', 1);
-      await open('ben', 1);
-      const holders = holdersOf(await complete([{ priority: 3 }, { priority: 0 }, { priority: 1 }]));
-      expect(holders.map((holder) => holder !== undefined)).toEqual([false, true, true]);
+      const ready = await complete([{ priority: 3 }, { priority: 0 }, { priority: 1 }]);
+      expect(ready.map(({ priority, assigned }) => [priority, assigned])).toEqual([0, 1, 3].map((n) => [n, undefined]));
     });
 
     it.each<[string, Partial<NewTask>]>([

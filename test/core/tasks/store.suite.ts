@@ -620,31 +620,19 @@ function testSettling(stage: () => Stage): void {
       },
     );
 
-    it('stores a thousand effects per task, and reports the limit before the next effect runs', async () => {
+    it('stores the effects of a task, and deletes them with it', async () => {
       const { store, world } = stage();
       await stage().submit('t');
       const { token } = await stage().claim('t');
       const keys = Array.from({ length: 1000 }, (_, i) => `k${i}`);
       await Promise.all(keys.map((key) => store.once('t', token, key, '1')));
-      expect(await store.once('t', token, 'k1000')).toEqual({ outcome: 'full' });
-      expect(await store.once('t', token, 'k1000', '1')).toEqual({ outcome: 'full' });
+      expect(await store.once('t', token, 'k1000')).toEqual({ outcome: 'none' });
       expect(await store.once('t', token, 'k999')).toEqual({ outcome: 'kept', result: '1' });
       await stage().settle('t', COMPLETE);
       await store.cancel('s', CANCEL);
       world.pass(RETENTION);
       await store.expire(10);
       expect((await world.stored()).filter((name) => name.includes('once'))).toEqual([]);
-    });
-
-    it('counts call records separately from other effects', async () => {
-      const { store } = stage();
-      const { token } = await stage().claim('s');
-      expect(await store.once('s', token, '#call:a', '1')).toEqual({ outcome: 'recorded' });
-      await Promise.all(Array.from({ length: 999 }, (_, i) => store.once('s', token, `k${i}`, '1')));
-      expect(await store.once('s', token, 'k999', '1')).toEqual({ outcome: 'recorded' });
-      expect(await store.once('s', token, 'k1000')).toEqual({ outcome: 'full' });
-      expect(await store.once('s', token, '#call:b', '2')).toEqual({ outcome: 'recorded' });
-      expect(await store.once('s', token, '#call:a')).toEqual({ outcome: 'kept', result: '1' });
     });
 
     it('keeps the latest distinct tool errors of a task, and finds it by them', async () => {

@@ -32,7 +32,7 @@ local function enter(id, task, list, is_started, is_last)
   local part = list .. ' ' .. digits(band)
   if tails[part] == nil then tails[part] = read_tail(list, band) end
   local tail, score = tails[part], band + task.ready_at
-  if is_last and tail then score = math.max(score, tail + TIE) end
+  if tail and (is_last or math.floor(tail) == score) then score = math.max(score, tail + TIE) end
   tails[part] = math.max(score, tail or 0)
   task.listed_in = list
   redis.call('ZADD', KEY.pickList(list), score % 1 == 0 and digits(score) or string.format('%.17g', score), id)
