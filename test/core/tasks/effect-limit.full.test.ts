@@ -1,10 +1,9 @@
 // The limit on the effects of one task.
 
-import { MemoryWorld } from '../../../src/app/memory-stores.js';
+import { MemoryWorld, portsOf } from '../../../src/app/memory-stores.js';
 import { ManualClock } from '../../../src/base/time/manual-clock.js';
 import { MAX_CALLS } from '../../../src/core/queue/task/rules/reserved-keys.js';
 import type { Grant } from '../../../src/core/queue/task/store-types.js';
-import { portsOf } from '../../support/embedded.js';
 import { aContext, aTask } from '../../support/task-stage.js';
 
 it('is reported before the next effect runs, and does not count the records of calls', async () => {
