@@ -15,6 +15,7 @@ import { servers } from '../client/connect.js';
 import { parts } from '../client/parts.js';
 import type { Instance } from '../instance.js';
 import type { Manager } from '../manager/manager.js';
+import { ownSettingsOf } from '../manager-settings.js';
 
 /** The shortest interval. It also precedes the first check, so that a short program loads no manager. */
 const CHECK_MS = 1000;
@@ -86,8 +87,9 @@ class StandIn implements Service {
 
   /** A manager without the installation's PostgreSQL would delete work that has not been archived. */
   async #isFit(): Promise<boolean> {
-    const { ports } = this.#agent;
+    const { ports, config } = this.#agent;
     if (!(await mayAccess(ports, 'journal'))) return false;
+    if (!new Set(await ports.overviews.managerSettings()).isSubsetOf(new Set(ownSettingsOf(config)))) return false;
     return ports.postgres !== undefined || !(await ports.overviews.hasDatabase());
   }
 

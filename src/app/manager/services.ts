@@ -62,6 +62,7 @@ import { expiredAddresses } from './expired-addresses.js';
 import { gateway } from './gateway.js';
 import { HeldMessages } from './held-messages.js';
 import { ingest } from './ingest.js';
+import { settingsRecorder } from '../manager-settings.js';
 import { unusedQueues } from './unused-queues.js';
 import { waitlistKeeper } from './waitlists.js';
 
@@ -132,7 +133,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     ...partitionExtender(instance),
     ...(instance.ports.redis === undefined
       ? []
-      : unlessStandIn(serverWatch(instance), memoryRecorder(instance), ...lossyServerWatch(instance))),
+      : unlessStandIn(settingsRecorder(instance), serverWatch(instance), memoryRecorder(instance), ...lossyServerWatch(instance))),
     ...(MUSTER_TOPOLOGY === 'create'
       ? [agentQueues(instance), ...unlessStandIn(unusedQueues(instance), expiredAddresses(instance))]
       : []),

@@ -2,6 +2,7 @@
 // As an administrator: the tests run without a manager, and only such a login may stand in.
 import { keysFor } from '../../../src/app/catalog.js';
 import { capability, connect } from '../../../src/index.js';
+import { eventually } from '../../support/eventually.js';
 import { type World, world } from '../../support/world.js';
 
 const greet = capability('greet').handle(() => 'hello');
@@ -60,6 +61,17 @@ it('warns, and does not stand in, if the agent lacks the PostgreSQL of the insta
   await w.join('ann', greet, {}, ON);
   await warning();
   expect(w.seen('manager.stood_in')).toEqual([]);
+});
+
+it("stands in only with the latest manager's own settings", async () => {
+  const own = { MUSTER_CALLBACK_HOSTS: 'hooks.example.com' };
+  const { instance } = await w.manager(own);
+  await eventually(() => instance.ports.overviews.managerSettings(), ({ length }) => length > 0);
+  await w.stopManagers();
+  await w.join('ann', greet, {}, ON);
+  await warning();
+  await w.join('bob', greet, {}, { ...ON, ...own });
+  expect(await w.until('manager.stood_in')).toMatchObject({ agent: 'bob' });
 });
 
 it('lets a restarted worker recover the task and the id of its killed predecessor', async () => {

@@ -193,6 +193,8 @@ function joinOverviewStores(stores: readonly OverviewStore[]): OverviewStore {
     recordMemory: async (limit) => (await router.available((store) => store.recordMemory(limit))).includes(true),
     lastLoss: async () => Math.max(0, ...(await router.available((store) => store.lastLoss()))),
     hasDatabase: () => router.first.hasDatabase(),
+    managerSettings: () => router.first.managerSettings(),
+    setManagerSettings: (settings) => router.first.setManagerSettings(settings),
     keyLabel: (id) => router.first.keyLabel(id),
     async countDeferred() {
       const answers = await router.all((store) => store.countDeferred());

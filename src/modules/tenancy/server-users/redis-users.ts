@@ -137,6 +137,7 @@ const NOT_FOR_AGENTS: readonly KeyName[] = [
     'notified',
     'blobLocation',
     'memory',
+    'managerSettings',
     'addresses',
   ] as const),
 ];

@@ -171,6 +171,18 @@ export class RedisOverviewStore implements OverviewStore {
     return (await withStoreErrors(() => this.#redis.hexists(this.#keys.recovery, 'database'), 'recovery')) === 1;
   }
 
+  async managerSettings(): Promise<string[]> {
+    return JSON.parse((await withStoreErrors(() => this.#redis.get(this.#keys.managerSettings), 'settings')) ?? '[]');
+  }
+
+  async setManagerSettings(settings: readonly string[]): Promise<void> {
+    const key = this.#keys.managerSettings;
+    await withStoreErrors<unknown>(
+      () => (settings.length === 0 ? this.#redis.del(key) : this.#redis.set(key, JSON.stringify(settings))),
+      'settings',
+    );
+  }
+
   countApprovals(): Promise<number> {
     return withStoreErrors(() => this.#redis.zcard(this.#keys.approvals), 'approvals');
   }

@@ -58,6 +58,9 @@ export interface OverviewStore {
   running(instances: readonly string[], before: number): Promise<Running>;
   /** Whether a manager has recorded a PostgreSQL database for the installation. */
   hasDatabase(): Promise<boolean>;
+  /** See app/manager-settings.ts. */
+  managerSettings(): Promise<string[]>;
+  setManagerSettings(settings: readonly string[]): Promise<void>;
   /** The tasks that were lost at least `minLostAlone` times as the only suspect, and run or wait for a process. */
   crashing(minLostAlone: number): Promise<readonly CrashingTask[]>;
   /** The slots reserved for P0 tasks, by agent that offers the capability. Agents without such slots are omitted. */

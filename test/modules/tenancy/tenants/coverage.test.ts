@@ -42,7 +42,7 @@ const REDIS = {
     'configurationChecks configurationBases configurationChange openBreakers lockInstances lockNumber lockRecovery',
     'shelves replay replays journalHead accessKeys blobLocation riskRules routingModes triggers recovery databaseProblem',
     'retentionPeriods',
-    'subscriptions subscriptionLeader memory unscraped addresses delivered backlogCaps backlogOverflows waitlists waitlist',
+    'subscriptions subscriptionLeader memory managerSettings unscraped addresses delivered backlogCaps backlogOverflows waitlists waitlist',
   ),
   /** docs/guides/tenants.md names these. */
   withoutATenant: words('sync syncRound syncCall syncParty syncKept'),
