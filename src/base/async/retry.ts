@@ -10,6 +10,7 @@ import { exponentialMs } from './backoff.js';
 /** The longest wait that an error can ask for. */
 export const MAX_DELAY_MS = 86_400_000;
 const DEFAULT_MAX_RATE_LIMITED = 50;
+export const DEFAULT_MAX_OUTAGE_MS = 3_600_000;
 
 export const DEFAULT_RETRY = {
   max_attempts: 3,
@@ -85,6 +86,9 @@ export const retryPolicy = z.strictObject({
     .meta({ description: 'Error codes that are never retried. Takes precedence over retry_on.' }),
   max_rate_limited: z.int().min(0).max(10_000).optional().meta({
     description: 'Rate-limit responses that cost no attempt. Further ones count as failed attempts. Default 50.',
+  }),
+  max_outage_ms: z.int().min(0).max(604_800_000).optional().meta({
+    description: 'How long an outage of a service costs no attempts. Later failures count. Default 3600000.',
   }),
   pause_limit: limitKey.optional().meta({ description: 'The limit to pause after a rate-limit response.' }),
 });

@@ -3,10 +3,24 @@
 import { failedResponseIn } from './failed-response.js';
 import { propertyOf } from './record.js';
 
+/** A call under a circuit breaker that has failed, or that the breaker has refused. */
+export interface BreakerCall {
+  readonly breaker: string;
+  readonly ms: number;
+  /** No call under another breaker has failed in the attempt. Otherwise either service may let the task continue. */
+  readonly isSole: boolean;
+}
+
 export interface RetryAdvice {
   readonly retryable: boolean;
   /** The handler's code has not ruled out the retry: a provider's response has, or a step has used up its retries. */
   readonly isImposed?: true | undefined;
+  /** Only the used-up retries of a step rule out the retry, so the task may still wait for the end of an outage. */
+  readonly isExhausted?: true | undefined;
+  /** The status of a response says that its service is unavailable. */
+  readonly isUnavailable?: true | undefined;
+  /** As an HTTP agent has reported it. */
+  readonly breakerCall?: BreakerCall | undefined;
   /** The minimum wait before the next attempt. */
   readonly retryAfterMs?: number | undefined;
   /** A provider refused the call because of its rate limit, which is no fault of the task or its capability. */
@@ -26,6 +40,9 @@ export const ERROR_CLASSES = 'musterClasses';
 
 /** The property that is true on an error whose `retryable: false` was set by Muster. */
 export const IMPOSED = 'musterImposed';
+
+/** The property that is true on an error whose advice has `isExhausted`. */
+export const EXHAUSTED = 'musterExhausted';
 
 /** Chains of causes may be long or cyclic. */
 const MAX_CAUSES = 10;
@@ -55,6 +72,8 @@ export function adviceOf(thrown: unknown, nowMs: number): RetryAdvice {
     pauseLimit: first('pauseLimit', isString),
     status: response?.status,
     classes: first(ERROR_CLASSES, Array.isArray),
+    isUnavailable: (response ? response.meaning === 'unavailable' : chain.some(hasServerStatus)) || undefined,
+    breakerCall: first('breakerCall', isBreakerCall),
   };
 }
 
@@ -63,7 +82,8 @@ export function adviceWithSource(thrown: unknown, nowMs: number): RetryAdvice {
   const advice = adviceOf(thrown, nowMs);
   if (advice.retryable) return advice;
   const isImposed = propertyOf(thrown, IMPOSED) === true || statedRetryable(causesOf(thrown)) === undefined;
-  return isImposed ? { ...advice, isImposed } : advice;
+  const isExhausted = propertyOf(thrown, EXHAUSTED) === true || undefined;
+  return isImposed ? { ...advice, isImposed, isExhausted } : advice;
 }
 
 /**
@@ -79,6 +99,16 @@ function statedRetryable(chain: readonly unknown[]): boolean | undefined {
   return undefined;
 }
 
+/** Unlike a 4xx, a 5xx needs no headers as evidence: a wrong guess only delays the death of a task. */
+function hasServerStatus(error: unknown): boolean {
+  const statuses = [error, propertyOf(error, 'response')].flatMap((holder) =>
+    ['status', 'statusCode'].map((name) => propertyOf(holder, name)),
+  );
+  const isServerStatus = (status: unknown): boolean => typeof status === 'number' && status >= 500 && status <= 599;
+  return propertyOf(error, 'name') !== 'MusterError' && statuses.some(isServerStatus);
+}
+
+const isBreakerCall = (value: unknown): value is BreakerCall => isString(propertyOf(value, 'breaker'));
 const isDelay = (value: unknown): value is number => typeof value === 'number' && value >= 0;
 const isBoolean = (value: unknown): value is boolean => typeof value === 'boolean';
 const isString = (value: unknown): value is string => typeof value === 'string';

@@ -396,6 +396,12 @@ export const task = z.strictObject({
   rate_limited: z.int().optional().meta({
     description: 'Attempts that met the rate limit of a provider. They do not count towards max_attempts.',
   }),
+  outage: z.strictObject({ breaker: z.string(), since: z.string() }).optional().meta({
+    description: 'Set if attempts have failed during an outage. They do not count towards max_attempts.',
+  }),
+  waits_for_breaker: z.string().optional().meta({
+    description: 'The circuit breaker of a service. The task does not run again while that breaker is open.',
+  }),
   suspensions: z.int().optional().meta({
     description:
       'Attempts that ended because the handler was suspended. They are included in `attempt` but are not failures.',

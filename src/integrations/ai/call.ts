@@ -305,7 +305,7 @@ class Call {
       return { answer, ...measure(answer, answer) };
     };
     try {
-      return await guarded(this.#services, this.#metering, chosen, signal, () =>
+      return await guarded(this.#services, this.#metering, chosen, signal, this.#call.context, () =>
         inModelSpan(model, request, reason, send),
       );
     } finally {

@@ -5,7 +5,7 @@ import { type Meaning, REMEDIES, type Remedy } from '../../base/errors/provider-
 import { propertyOf } from '../../base/errors/record.js';
 import { adviceOf, causesOf } from '../../base/errors/retry-advice.js';
 import { RateLimitedError } from '../../base/errors/retry-errors.js';
-import { isMusterError, type Metering, type Services } from '../../core/adapter/index.js';
+import { type Context, isMusterError, type Metering, type Services } from '../../core/adapter/index.js';
 import { pauseLimit } from '../../core/policies/limits/pause-limit.js';
 import { BrokenStream } from './answer.js';
 import type { Candidate } from './candidates.js';
@@ -18,6 +18,7 @@ export async function guarded<T>(
   { limits, underBreaker }: Metering,
   { limit, breaker }: Candidate,
   signal: AbortSignal | undefined,
+  context: Context,
   send: () => Promise<T>,
 ): Promise<T> {
   const pausedMs = limit === false ? undefined : await limits.pausedMs(limit);
@@ -26,7 +27,7 @@ export async function guarded<T>(
   const isStopped = (): boolean => signal?.aborted === true && !isTimeout(signal.reason);
   signal?.throwIfAborted();
   try {
-    return await (breaker === false ? send() : underBreaker(breaker, send, options, isStopped));
+    return await (breaker === false ? send() : underBreaker(breaker, send, options, isStopped, context));
   } catch (error) {
     const advice = { ...adviceOf(error, clock.now()), pauseLimit: limit || undefined };
     await pauseLimit({ limitStore: limits, emitter }, advice, undefined);

@@ -49,7 +49,7 @@ export const responseEvent = z.looseObject({
 export type ResponseEvent = z.infer<typeof responseEvent>;
 
 /** No limit applies to a request, and every failure counts as an attempt. */
-export const requestRetryPolicy = retryPolicy.omit({ max_rate_limited: true, pause_limit: true });
+export const requestRetryPolicy = retryPolicy.omit({ max_rate_limited: true, max_outage_ms: true, pause_limit: true });
 
 const WORDS: ReadonlySet<unknown> = new Set(['critical', 'high', 'medium', 'low']);
 const isName = (value: unknown): boolean => typeof value === 'string' && value.length > 0 && value.length <= 128;

@@ -49,7 +49,7 @@ export interface RequestOptions {
    * Retries a retryable failure, or the loss of the agent, within `timeoutMs`. The action must be safe to repeat. `true`
    * means three attempts. Default: false.
    */
-  readonly retry?: boolean | Omit<RetryPolicy, 'max_rate_limited' | 'pause_limit'>;
+  readonly retry?: boolean | Omit<RetryPolicy, 'max_rate_limited' | 'max_outage_ms' | 'pause_limit'>;
 }
 
 export const REQUEST_OPTIONS: NamesOf<RequestOptions> = {

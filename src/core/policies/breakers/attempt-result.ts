@@ -2,10 +2,12 @@
 
 import type { RetryPolicy } from '../../../base/async/retry.js';
 import type { ErrorRecord } from '../../../base/errors/record.js';
+import type { BreakerCall } from '../../../base/errors/retry-advice.js';
 import { agentOf } from '../../../base/instances.js';
 import { type AttemptEnd, isDeclaredFinal } from '../../queue/attempt/rules/verdict.js';
 import type { PastAttempt } from '../../tasks/contract.js';
-import { type CountedResult, isCounted, showsOutage } from './counted.js';
+import type { Source } from './circuit.js';
+import { type CountedResult, isCounted, isUnavailable, showsOutage } from './counted.js';
 
 /** `policy`: the retry policy of the task. */
 export function breakerResult(
@@ -23,6 +25,13 @@ export function breakerResult(
   // A deliberate failure shows that the capability works. Left uncounted, it would let rare faults form the majority.
   const isDeliberate = end.kind === 'failed' && isDeclaredFinal(end, policy) && !showsOutage(end.error, end);
   return isDeliberate ? ['succeeded'] : ['failed', end.error];
+}
+
+/** `call`: the call under a breaker with which the attempt has failed. Its own breaker opens for that outage. */
+export function sourceOf(id: string, ms: number, end: AttemptEnd | 'abandoned', call: BreakerCall | undefined): Source {
+  const hasFailed = end !== 'abandoned' && 'error' in end;
+  const suggestsOutage = hasFailed && (end.kind === 'timed_out' || (call === undefined && isUnavailable(end.error, end)));
+  return { id, ms, suggestsOutage };
 }
 
 /**

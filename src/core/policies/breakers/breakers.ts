@@ -3,11 +3,13 @@
 // applied locally.
 
 import { reportFailure } from '../../../base/async/service.js';
-import { within } from '../../../base/async/within.js';
+import { unlessLate, within } from '../../../base/async/within.js';
 import { TimedOut } from '../../../base/errors/errors.js';
+import { adviceOf, type RetryAdvice } from '../../../base/errors/retry-advice.js';
 import type { BreakerRules } from '../../../base/process/config.js';
 import type { Cancel, Clock, Random } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
+import type { AttemptCalls, CallingContext } from './attempt-calls.js';
 import { briefError, Circuit, type CircuitDeps } from './circuit.js';
 import { concernsCaller } from './counted.js';
 import { HeldFailures } from './held-failures.js';
@@ -50,13 +52,22 @@ export interface BreakersDeps {
 export interface ResultRules {
   readonly ignores?: ((error: unknown) => boolean) | undefined;
   readonly stopped?: (() => boolean) | undefined;
+  /** Those of the attempt that makes the call. */
+  readonly calls?: AttemptCalls | undefined;
 }
 
-interface Answer<T> {
-  /** Returns the result, or throws the error that does not count. */
-  readonly value: () => T;
-  readonly stopped: boolean;
+export interface EndedCall {
+  readonly result: ProbeResult;
+  /** Set if it has failed. */
+  readonly error: BreakerError | undefined;
+  readonly ms: number;
+  /** The service has responded with a 4xx status. */
+  readonly isRejected: boolean;
+  /** The attempt that has made it. */
+  readonly caller: Pick<CallingContext, 'id' | 'attempt'> | undefined;
 }
+
+const isRejection = ({ status = 500, isUnavailable }: RetryAdvice): boolean => status < 500 && isUnavailable !== true;
 
 export class Breakers {
   readonly known: KnownBreakers;
@@ -69,6 +80,7 @@ export class Breakers {
   #starting: Promise<void> | undefined;
   #off: Cancel | undefined;
   #stopped = false;
+  #calls = 0;
 
   constructor(deps: BreakersDeps) {
     this.#deps = deps;
@@ -155,51 +167,49 @@ export class Breakers {
 
   /** Makes a call through a breaker. Rejects with CIRCUIT_OPEN if the breaker is open, or with the call's error. */
   async run<T>(circuit: Circuit, call: () => T | Promise<T>, how: ResultRules = {}): Promise<T> {
-    const { name } = circuit;
-    const may = this.known.admission(name);
-    if (may === 'admit') return (await this.#fire(circuit, call, how)).value();
-    const probe = may === 'probe' ? await this.probe(name) : undefined;
-    if (probe === undefined) {
-      // The breaker was closed meanwhile, so calls are allowed again.
-      if (this.known.admission(name) === 'admit') return (await this.#fire(circuit, call, how)).value();
-      throw this.known.refusal(name);
+    const { clock } = this.#deps;
+    const { name, timeoutMs } = circuit.deps;
+    const { calls } = how;
+    const probe = this.known.admission(name) === 'admit' ? undefined : await this.admit(name);
+    if (probe instanceof Error) {
+      calls?.onRefused(name);
+      throw probe;
     }
-    circuit.renew('half_open');
-    let answer: Answer<T>;
+    const beganAt = clock.monotonic();
+    const onEnded = calls?.onBegun(name);
+    const end = (result: ProbeResult, thrown?: unknown): Promise<void> => {
+      const ms = clock.monotonic() - beganAt;
+      onEnded?.(result, ms);
+      const error = result === 'failed' ? briefError(thrown) : undefined;
+      if (probe !== undefined) return probe.end(result, error);
+      const isRejected = error !== undefined && isRejection(adviceOf(thrown, clock.now()));
+      return this.countCall(circuit, { result, error, ms, isRejected, caller: calls?.context });
+    };
+    let value: T;
     try {
-      answer = await this.#fire(circuit, call, how);
+      const late = () => Promise.reject(TimedOut(`The call under breaker '${name}'`, timeoutMs!));
+      value = await (timeoutMs === undefined ? call() : unlessLate(clock, timeoutMs, Promise.try(call), late));
     } catch (error) {
-      await probe.end('failed', briefError(error));
+      const isStopped = how.stopped?.() === true || concernsCaller(error);
+      await end(isStopped ? 'released' : how.ignores?.(error) === true ? 'succeeded' : 'failed', error);
       throw error;
     }
-    await probe.end(answer.stopped ? 'released' : 'succeeded');
-    return answer.value();
+    await end('succeeded');
+    return value;
   }
 
-  /** An error that does not count is passed through opossum as a success, and thrown afterwards. */
-  async #fire<T>(circuit: Circuit, call: () => T | Promise<T>, how: ResultRules): Promise<Answer<T>> {
-    const guarded = async (): Promise<Answer<T>> => {
-      try {
-        const value = await call();
-        return { value: () => value, stopped: false };
-      } catch (error) {
-        const stopped = how.stopped?.() === true || concernsCaller(error);
-        if (!stopped && how.ignores?.(error) !== true) throw error;
-        const value = (): never => {
-          throw error;
-        };
-        return { value, stopped };
-      }
-    };
-    try {
-      return (await circuit.fire(guarded)) as Answer<T>;
-    } catch (error) {
-      const own = circuit.ownError(error);
-      if (own === undefined) throw error;
-      if (own === 'ETIMEDOUT')
-        throw TimedOut(`The call under breaker '${circuit.name}'`, circuit.deps.timeoutMs ?? 0, { cause: error });
-      throw this.known.refusal(circuit.name);
-    }
+  /** Resolves to undefined if a call may be made, to a probe if it may be made as that, or else to CIRCUIT_OPEN. */
+  async admit(name: string, how?: ProbeOptions): Promise<Probe | Error | undefined> {
+    const probe = this.known.admission(name) === 'probe' ? await this.probe(name, how) : undefined;
+    // The breaker may have closed meanwhile.
+    return probe ?? (this.known.isOpen(name) ? this.known.refusal(name) : undefined);
+  }
+
+  /** Counts a call that was no probe. */
+  async countCall(circuit: Circuit, { result, error, ms, isRejected, caller }: EndedCall): Promise<void> {
+    if (result === 'released') return;
+    if (error !== undefined && caller !== undefined && circuit.isRepeat(caller.id, caller.attempt)) return;
+    await circuit.count(error, { id: caller?.id ?? `#${++this.#calls}`, ms, suggestsOutage: !isRejected });
   }
 
   /** Reserves the fleet's single probe until the probe ends. Resolves to undefined if no probe is allowed now. */
@@ -233,12 +243,12 @@ export class Breakers {
     const wasOpen = this.known.isOpen(name);
     if (!this.known.learn(change, sure)) return;
     if (!isOpen) circuit?.follow('closed');
-    else if (circuit?.phase === 'closed') circuit.follow('open');
+    else if (circuit?.isClosed === true) circuit.follow('open');
     if (!wasOpen && !isOpen) return;
     // Reset the agents' breakers, or their old failures would open them on the next failure.
     if (!isOpen) {
       for (const { circuit: other, fleet } of this.#circuits.values()) {
-        if (fleet?.name === name && !this.known.isOpen(other.name)) other.renew('closed');
+        if (fleet?.name === name && !this.known.isOpen(other.name)) other.renew();
       }
     }
     this.known.notify(name);

@@ -5,6 +5,7 @@ import type { ErrorRecord } from '../../../base/errors/record.js';
 import { compact } from '../../../base/objects.js';
 import type { BreakerRules } from '../../../base/process/config.js';
 import type { Breakers, ProbeOptions } from './breakers.js';
+import type { Source } from './circuit.js';
 import type { BreakerLimits, BreakerRecord } from './contract.js';
 import type { Probe } from './redis-store.js';
 import type { Fleet } from './reporter.js';
@@ -75,18 +76,18 @@ export function beginsWait({ held }: Breakers, { capability, agent }: AgentCapab
   held.onWait(agentBreaker(capability, agent), task);
 }
 
-/** Counts a result for the agent's and the fleet's breaker. Without `error` it is a success. A request has no `task`. */
+/** Counts a result for the agent's and the fleet's breaker. Without `error` it is a success. A request has no `source`. */
 export function count(
   breakers: Breakers,
   of: AgentCapability,
   limits: BreakerLimits,
   error: ErrorRecord | undefined,
-  task?: string,
+  source?: Source,
 ): void {
   const own = agentBreaker(of.capability, of.agent);
-  if (error === undefined) countNow(breakers, of, limits, error, task);
-  else breakers.held.add(own, () => countNow(breakers, of, limits, error, task));
-  if (task !== undefined) breakers.held.onResult(own, task);
+  if (error === undefined) countNow(breakers, of, limits, error, source);
+  else breakers.held.add(own, () => countNow(breakers, of, limits, error, source));
+  if (source !== undefined) breakers.held.onResult(own, source.id);
 }
 
 function countNow(
@@ -94,25 +95,25 @@ function countNow(
   of: AgentCapability,
   limits: BreakerLimits,
   error: ErrorRecord | undefined,
-  task?: string,
+  source?: Source,
 ): void {
   const { capability, agent, tenant, release } = of;
   const create = (own: string, fleet: Omit<Fleet, 'reporter'>) =>
     breakers.circuit(own, { rules: breakerRulesWith(breakers.rules, limits) }, { ...fleet, reporter: agent });
   const own = agentBreaker(capability, agent);
   const name = inRelease(fleetBreaker(capability), release);
-  (breakers.find(own, name) ?? create(own, { name })).countTask(tenant, error, task);
+  (breakers.find(own, name) ?? create(own, { name })).countTask(tenant, error, source);
   if (tenant === undefined) return;
   const ofTenant = tenantBreaker(capability, tenant, agent);
   // Created at the first failure, so that healthy tenants cost neither memory nor reports.
   if (error === undefined) {
-    breakers.find(ofTenant)?.count(undefined, task);
+    void breakers.find(ofTenant)?.count(undefined, source);
     return;
   }
   // An agent that works for nobody is probably broken. Under a tenant's breaker it would continue to take tasks, only
   // to defer them.
   const substitute = () => (breakers.find(own)?.hasSuccessBesides(tenant) === true ? undefined : own);
-  create(ofTenant, { name: inRelease(tenantBreaker(capability, tenant), release), substitute }).count(error, task);
+  void create(ofTenant, { name: inRelease(tenantBreaker(capability, tenant), release), substitute }).count(error, source);
 }
 
 /** Overrides the configured defaults with the given limits. */

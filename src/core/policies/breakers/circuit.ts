@@ -1,13 +1,16 @@
-// One breaker in one process. opossum keeps the rolling window and local state, and admits one call when half open. The
-// window advances by our clock instead of opossum's timers, and probes are timed fleet-wide (breakers.ts).
+// One breaker in one process. opossum keeps the rolling window and the local state. The window advances by our clock
+// instead of opossum's timers, and probes are timed fleet-wide (breakers.ts).
+//
+// Three rules open it: the failure rate in the window, that of the last attempts, and failures in a row.
 import { EventEmitter } from 'node:events';
 import type CircuitBreaker from 'opossum';
-import { type ErrorRecord, errorRecord, propertyOf } from '../../../base/errors/record.js';
+import { type ErrorRecord, errorRecord } from '../../../base/errors/record.js';
 import type { BreakerRules } from '../../../base/process/config.js';
 import { redactError } from '../../../base/telemetry/redact.js';
 import type { Clock } from '../../../base/time/clock.js';
 import { LastAttempts } from './last-attempts.js';
-import type { BreakerError, BreakerPhase } from './redis-store.js';
+import type { BreakerError } from './redis-store.js';
+import { Repeats } from './repeats.js';
 import { TenantFailures } from './tenant-failures.js';
 
 type Call = () => unknown;
@@ -18,6 +21,9 @@ const SLICES = 6;
 const NEVER_MS = 2 ** 31 - 1;
 const MAX_MESSAGE = 500;
 const NO_TENANT = '';
+/** The fewest failures in a row that open a breaker. */
+const MIN_IN_A_ROW = 5;
+const DAY_MS = 86_400_000;
 
 export interface CircuitDeps {
   readonly name: string;
@@ -29,6 +35,16 @@ export interface CircuitDeps {
   readonly onCount: (failed: boolean) => void;
 }
 
+/** What has produced a result. */
+export interface Source {
+  /** The id of a task, or a unique name for a call outside of tasks. */
+  readonly id: string;
+  /** How long the attempt or call took. */
+  readonly ms: number;
+  /** Its failure suggests that a service is down, so that a few of them in a row open the breaker. */
+  readonly suggestsOutage: boolean;
+}
+
 /** Counts that have not been reported yet. */
 export interface Counted {
   succeeded: number;
@@ -36,9 +52,11 @@ export interface Counted {
   /** The breaker opened in this process. */
   tripped: boolean;
   error: BreakerError | undefined;
+  /** The latest start and end of a successful call, on the monotonic clock. */
+  latest: { beganAt: number; endedAt: number } | undefined;
 }
 
-const nothing = (): Counted => ({ succeeded: 0, failed: 0, tripped: false, error: undefined });
+const nothing = (): Counted => ({ succeeded: 0, failed: 0, tripped: false, error: undefined, latest: undefined });
 
 export class Circuit {
   readonly deps: CircuitDeps;
@@ -49,6 +67,11 @@ export class Circuit {
   #rotatedAt: number;
   #last: LastAttempts | undefined;
   #tenants: TenantFailures | undefined;
+  /** The failures since the latest success. A task that has failed before may have a bad input, and is left out. */
+  #inARow = 0;
+  readonly #failedTasks: Repeats;
+  /** The attempts whose failed calls count: one of each task per window. */
+  readonly #countedTasks: Repeats;
   /** Set while opening to match the fleet's breaker, which must not be reported as a trip. */
   #following = false;
 
@@ -56,69 +79,84 @@ export class Circuit {
     this.deps = deps;
     this.#width = Math.max(1, Math.floor(deps.rules.windowMs / SLICES));
     this.#rotatedAt = deps.clock.monotonic();
-    this.#opossum = this.#make('closed');
+    this.#opossum = this.#make();
+    this.#failedTasks = new Repeats(deps.clock);
+    this.#countedTasks = new Repeats(deps.clock);
   }
 
   get name(): string {
     return this.deps.name;
   }
 
-  /** The state of this process's breaker, according to opossum. */
-  get phase(): BreakerPhase {
-    const { state } = this.#opossum.toJSON();
-    return state.halfOpen ? 'half_open' : state.open ? 'open' : 'closed';
+  get isClosed(): boolean {
+    return this.#opossum.closed;
   }
 
   /** Whether the window has too few results, and too many of the last attempts have failed. */
-  get failsSlowly(): boolean {
-    this.#rotateWindow();
+  get #failsSlowly(): boolean {
     return this.#last?.areFailing === true && this.#opossum.stats.fires < this.#last.size;
+  }
+
+  /** Among many calls, short runs of failures are normal, so a full window needs a longer one. */
+  get #failsInARow(): boolean {
+    const { volume } = this.deps.rules;
+    return this.#inARow >= Math.max(MIN_IN_A_ROW, this.#opossum.stats.fires < volume ? volume / 4 : volume);
+  }
+
+  /** Whether it is failing by a rule that the fleet's window cannot apply. */
+  get failsBesidesWindow(): boolean {
+    this.#rotateWindow();
+    return this.#failsSlowly || this.#failsInARow;
   }
 
   /** Whether the failure rate in this process has reached the threshold. */
   get failing(): boolean {
-    if (this.failsSlowly) return true;
+    if (this.failsBesidesWindow) return true;
     const { failures, fires } = this.#opossum.stats;
     return failures > 0 && failures * 100 >= this.deps.rules.percent * fires;
   }
 
-  /** The number of results on which `failing` is based. */
+  /** The number of results on which `failing` is based. Failures in a row weigh as much as a full window. */
   get outcomes(): number {
-    return this.failsSlowly ? this.#last!.size : this.#opossum.stats.fires;
+    if (!this.failsBesidesWindow) return this.#opossum.stats.fires;
+    return this.#failsInARow ? this.deps.rules.volume : this.#last!.size;
   }
 
-  /** Makes the call. Rejects with its error, or with opossum's ETIMEDOUT or EOPENBREAKER. */
-  fire(call: Call): Promise<unknown> {
+  /** Counts a success, or the failure with `error`. A request has no `source`. Nothing counts while the breaker is open. */
+  async count(error: ErrorRecord | undefined, source?: Source): Promise<void> {
+    if (!this.isClosed) return;
     this.#rotateWindow();
-    return this.#opossum.fire(call);
-  }
-
-  /** Counts the result of something that did not run through fire(): an attempt of `task`, or else a request. */
-  count(error: ErrorRecord | undefined, task?: string): void {
-    if (task !== undefined && this.#opossum.closed) {
+    if (source !== undefined) {
       this.#last ??= new LastAttempts(this.deps.rules);
-      this.#last.add(task, error !== undefined);
+      this.#last.add(source.id, error !== undefined);
     }
-    // While the breaker is open, nothing is counted and fire() rejects.
-    if (error !== undefined) this.fire(() => Promise.reject(error)).catch(() => this.#judgeLastAttempts());
-    else if (this.#opossum.closed) this.#countSuccess();
+    if (error === undefined) return this.#countSuccess(source?.ms ?? 0);
+    // The store could not tell that this success came first.
+    if (this.counted.latest?.endedAt === this.deps.clock.monotonic()) this.counted.latest = undefined;
+    if (source?.suggestsOutage === true && !this.#failedTasks.has(source.id, DAY_MS)) this.#inARow += 1;
+    await this.#opossum.fire(() => Promise.reject(error)).catch(() => this.#judge());
   }
 
-  #judgeLastAttempts(): void {
-    if (this.#opossum.closed && this.failsSlowly && this.outcomes >= this.deps.rules.volume) this.#opossum.open();
+  #judge(): void {
+    if (this.isClosed && this.failsBesidesWindow && this.outcomes >= this.deps.rules.volume) this.#opossum.open();
+  }
+
+  /** Whether the failed calls of an attempt are left out, because those of an earlier attempt count in this window. */
+  isRepeat(task: string, attempt: number): boolean {
+    return this.#countedTasks.has(task, this.deps.rules.windowMs, attempt);
   }
 
   /** Counts the result of a task. A tenant's failure counts only as far as other tenants confirm it. */
-  countTask(tenant: string | undefined, error: ErrorRecord | undefined, task?: string): void {
+  countTask(tenant: string | undefined, error: ErrorRecord | undefined, source?: Source): void {
     const { clock, rules } = this.deps;
     if (this.#tenants?.isOver(clock.monotonic())) this.#tenants = undefined;
     if (error === undefined) this.#tenants?.succeeded(tenant ?? NO_TENANT);
     if (error === undefined || tenant === undefined) {
-      this.count(error, task);
+      void this.count(error, source);
       return;
     }
     this.#tenants ??= new TenantFailures(rules, clock.monotonic());
-    for (let due = this.#tenants.failed(tenant); due > 0; due--) this.count(error, task);
+    for (let due = this.#tenants.failed(tenant); due > 0; due--) void this.count(error, source);
   }
 
   /** Whether a task of another tenant, or of none, has succeeded since tenants' tasks began to fail. */
@@ -127,16 +165,13 @@ export class Circuit {
   }
 
   /** Updates the window directly, without the promises of a call: successes are frequent. */
-  #countSuccess(): void {
-    this.#rotateWindow();
+  #countSuccess(ms: number): void {
+    const endedAt = this.deps.clock.monotonic();
+    const { counted } = this;
+    counted.latest = { beganAt: Math.max(endedAt - ms, counted.latest?.beganAt ?? -Infinity), endedAt };
+    this.#inARow = 0;
     this.#opossum.emit('fire', []);
     this.#opossum.emit('success', undefined, 0);
-  }
-
-  /** The code of an error that opossum itself threw; undefined if the call threw it. */
-  ownError(error: unknown): string | undefined {
-    const code = propertyOf(error, 'code');
-    return typeof code === 'string' && opossum().isOurError(error as Error) ? code : undefined;
   }
 
   /** Returns and resets the unreported counts. */
@@ -147,17 +182,18 @@ export class Circuit {
   }
 
   /** Restores the counts of a failed report, so that the next report includes them. */
-  giveBack({ succeeded, failed, tripped, error }: Counted): void {
+  giveBack({ succeeded, failed, tripped, error, latest }: Counted): void {
     this.counted.succeeded += succeeded;
     this.counted.failed += failed;
-    this.counted.tripped ||= tripped && this.phase !== 'closed';
+    this.counted.tripped ||= tripped && !this.isClosed;
     this.counted.error ??= error;
+    this.counted.latest ??= latest;
   }
 
   /** Adopts the fleet's state. Closing clears the window, or old failures would reopen it on the next failure. */
   follow(phase: 'closed' | 'open'): void {
     if (phase === 'closed') {
-      if (!this.#opossum.closed) this.renew('closed');
+      if (!this.#opossum.closed) this.renew();
       return;
     }
     this.#following = true;
@@ -165,26 +201,27 @@ export class Circuit {
     this.#following = false;
   }
 
-  /** Replaces the opossum instance. A 'half_open' one admits a single call. */
-  renew(phase: 'closed' | 'half_open'): void {
+  /** Closes it, with an empty window. */
+  renew(): void {
     this.#opossum.shutdown();
-    this.#opossum = this.#make(phase);
+    this.#opossum = this.#make();
     this.#tenants = undefined;
     this.#last = undefined;
-    if (phase === 'closed') this.counted.tripped = false;
+    this.#inARow = 0;
+    this.counted.tripped = false;
   }
 
   shutdown(): void {
     this.#opossum.shutdown();
   }
 
-  #make(phase: 'closed' | 'half_open'): Opossum {
-    const { name, rules, timeoutMs } = this.deps;
+  #make(): Opossum {
+    const { name, rules } = this.deps;
     const Breaker = opossum();
     this.#turn = new EventEmitter();
     const made: Opossum = new Breaker(async (call: Call) => call(), {
       name,
-      timeout: timeoutMs ?? false,
+      timeout: false,
       // opossum opens above its threshold, whereas Muster opens at the threshold.
       errorThresholdPercentage: rules.percent - 1e-6,
       volumeThreshold: rules.volume,
@@ -194,11 +231,6 @@ export class Circuit {
       enableSnapshots: false,
       rotateBucketController: this.#turn,
       resetTimeout: NEVER_MS,
-      ...(phase === 'closed'
-        ? {}
-        : {
-            state: { name, enabled: true, closed: false, open: false, halfOpen: true, warmUp: false, shutdown: false },
-          }),
     });
     made.on('success', () => {
       this.counted.succeeded += 1;
@@ -209,13 +241,8 @@ export class Circuit {
       this.counted.error = briefError(error);
       this.deps.onCount(true);
     });
-    // The failure of a probe is reported as a probe, not as a count.
-    let restored = phase === 'half_open';
-    made.on('close', () => {
-      restored = false;
-    });
     made.on('open', () => {
-      if (this.#following || restored) return;
+      if (this.#following) return;
       this.counted.tripped = true;
       this.deps.onCount(true);
     });

@@ -19,6 +19,14 @@ local function read(name)
   return json and cjson.decode(json) or nil, json
 end
 
+-- Outlasts the longest delay between two attempts of a task.
+local OUTAGE_TTL_MS = 172800000
+
+-- `ms`: the duration of the call that has just shown the outage.
+local function begin_outage(name, ms)
+  redis.call('SET', KEY.breakerOutage(name), digits(now - ms) .. ' ' .. digits(now), 'PX', digits(OUTAGE_TTL_MS))
+end
+
 local function is_open(state) return state and state.state ~= 'closed' end
 
 -- How many agents a fleet-wide breaker concerns. For a release, it counts up to two.

@@ -42,27 +42,41 @@ export function isCounted(error: ErrorRecord, ignore: readonly string[] = []): b
   return !isNamedIn(ignore, error);
 }
 
-/** The codes and classes of a rejected key, an unavailable service, or a failed connection. */
-const OUTAGE_NAME = new RegExp(
+/** The codes and classes of an unavailable service, a failed connection, or a call that has timed out. */
+const UNAVAILABLE_NAME = new RegExp(
   `^(${[
-    'OUTAGE|(HTTP_)?(401|408|5[0-9][0-9])',
-    'unauthorized|unauthenticated|authentication_?error|invalid_api_key',
-    'E(CONN(REFUSED|RESET|ABORTED)|TIMEDOUT|NOTFOUND|AI_AGAIN|(HOST|NET)UNREACH|PIPE)|UND_ERR_.*',
-    '(API)?(Connection|Timeout)Error',
+    'OUTAGE|TIMED_OUT|(HTTP_)?(408|5[0-9][0-9])',
+    'E(CONN(REFUSED|RESET|ABORTED)|TIMEDOUT|NOTFOUND|AI_AGAIN|(HOST|NET)UNREACH|PIPE)',
+    'UND_ERR_(SOCKET|CLOSED|.*_TIMEOUT)',
+    '(API)?(Connection|Timeout|ConnectionTimeout)Error',
   ].join('|')})$`,
   'i',
 );
+const UNAUTHORIZED_NAME = /^((HTTP_)?401|unauthorized|unauthenticated|authentication_?error|invalid_api_key)$/i;
 /** HTTP and bus-only agents often pass on only the provider's message. */
 const REJECTED_KEY =
   /\b401\b|(invalid|incorrect|revoked|expired) (x-)?api.key|api.key (\w+ ){0,2}(revoked|expired|invalid)/i;
 
+/** Whether `holds` is true of the error, of one of its causes or of an inner error. */
+const isAny = (error: ErrorRecord, holds: (error: ErrorRecord) => boolean): boolean =>
+  holds(error) || [...(error.cause ? [error.cause] : []), ...(error.errors ?? [])].some((inner) => isAny(inner, holds));
+
+function isNamed(names: RegExp, error: ErrorRecord, { status, classes = [] }: Partial<RetryAdvice>): boolean {
+  const matches = (name = ''): boolean => names.test(name);
+  return [String(status), ...classes].some(matches) || isAny(error, ({ code, name }) => matches(code) || matches(name));
+}
+
+/** Whether an error says that a service cannot be reached, does not respond, or responds with a 5xx. */
+export const isUnavailable = (error: ErrorRecord, advice: Partial<RetryAdvice> = {}): boolean =>
+  advice.isUnavailable === true || isNamed(UNAVAILABLE_NAME, error, advice);
+
 /** Whether an error or one of its causes concerns every task, even if the handler has declared it permanent. */
-export function showsOutage(error: ErrorRecord, { status, classes = [] }: Partial<RetryAdvice> = {}): boolean {
-  const { code, name = '', message, cause, errors = [] } = error;
-  if (CAPABILITY_FAULTS.has(code) || [code, name, String(status), ...classes].some((one) => OUTAGE_NAME.test(one)))
-    return true;
-  if (REJECTED_KEY.test(message) || overrulingMeaning(`${code} ${message}`) === 'no_credit') return true;
-  return [...(cause === undefined ? [] : [cause]), ...errors].some((inner) => showsOutage(inner));
+export function showsOutage(error: ErrorRecord, advice: Partial<RetryAdvice> = {}): boolean {
+  const concernsAll = ({ code, message }: ErrorRecord): boolean =>
+    CAPABILITY_FAULTS.has(code) ||
+    REJECTED_KEY.test(message) ||
+    overrulingMeaning(`${code} ${message}`) === 'no_credit';
+  return isUnavailable(error, advice) || isNamed(UNAUTHORIZED_NAME, error, advice) || isAny(error, concernsAll);
 }
 
 /**

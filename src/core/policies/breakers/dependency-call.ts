@@ -4,6 +4,7 @@ import { name as nameSchema } from '../../../base/names.js';
 import type { BreakerRules } from '../../../base/process/config.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../instance.js';
+import { AttemptCalls, type CallingContext } from './attempt-calls.js';
 import { breakerRulesWith } from './capability.js';
 import { breakerLimits } from './contract.js';
 
@@ -24,7 +25,8 @@ export async function underBreaker<T>(
   name: string,
   call: () => T | Promise<T>,
   options: BreakerOptions = {},
-  signal?: () => boolean,
+  stopped?: () => boolean,
+  context?: CallingContext,
 ): Promise<T> {
   const { breakers } = instance;
   const { timeoutMs, ignores, ...limits } = options;
@@ -32,5 +34,6 @@ export async function underBreaker<T>(
   const rules = breakerRulesWith(breakers.rules, validate(breakerLimits, limits, `The options of breaker '${name}'`));
   await breakers.start();
   const circuit = breakers.circuit(name, { rules, timeoutMs });
-  return breakers.run(circuit, call, { ignores, stopped: signal });
+  const calls = context?.kind === 'task' ? AttemptCalls.of(context, instance.ports.clock) : undefined;
+  return breakers.run(circuit, call, { ignores, stopped, calls });
 }

@@ -1,5 +1,6 @@
 -- Gates: a paused capability ('paused:deploy'), the fleet-wide breaker of a capability ('capability:deploy'), and that
--- of a tenant ('tenant:deploy:acme'). A release has its own breakers ('capability:deploy/v2').
+-- of a tenant ('tenant:deploy:acme'). A release has its own breakers ('capability:deploy/v2'). The breaker of a
+-- service ('bank') is a gate for the tasks that have met its outage.
 -- Suspects wait at a gate of their own (suspects.lua). A lazy module.
 --
 -- A task behind a closed gate is withheld. It stays ready, but has no message or list entry, and holds no lock or limit capacity.
@@ -22,6 +23,10 @@ local MAX_CANDIDATES = 2500
 local GATE_BATCH_SIZE = 50
 -- Moves a position ahead of all others.
 local AHEAD = 1e15
+-- Moves the position of a task that has failed in an outage behind all others.
+local BEHIND = 4e15
+-- After a probe has closed a breaker: the number of tasks to release first, which doubles at each step.
+local FIRST_STEP, STEP_MS = 4, 500
 
 local function has_withheld(gate)
   return redis.call(
@@ -80,6 +85,7 @@ local function gates_of(id, task)
     if closed(breaker) then found[#found + 1] = breaker end
     if release and closed(breaker .. '/' .. release) then found[#found + 1] = breaker .. '/' .. release end
   end
+  if task.waits_for_breaker and closed(task.waits_for_breaker) then found[#found + 1] = task.waits_for_breaker end
   return #found > 0 and is_compensation(id) and {} or found
 end
 
@@ -158,7 +164,8 @@ end
 -- Idempotent. `task.ready_at` must be set.
 local function withhold(id, task, gate)
   local is_ahead = gate ~= SUSPECTS and is_below_probe(task, gate)
-  local first = task.ready_at * 1000 - (is_ahead and AHEAD or 0)
+  local is_behind = task.outage and gate ~= SUSPECTS and not string.find(gate, '^paused:')
+  local first = task.ready_at * 1000 + (is_ahead and -AHEAD or is_behind and BEHIND or 0)
   local list = KEY.withheld(task.priority, gate)
   local earlier = redis.call('ZCOUNT', list, digits(first), digits(first + 998))
   give_up_holdings(id, task, earlier)
@@ -211,7 +218,8 @@ end
 -- The tasks keep their order only if all take the queue, because its messages can overtake an assignment.
 -- -> the remaining budget
 local function release_all(gate, budget, ready)
-  if has_withheld(gate) then lazy.free_agents.use_queues(string.match(gate, '^%a+:([^:/]+)')) end
+  local capability = string.match(gate, '^%a+:([^:/]+)')
+  if capability and has_withheld(gate) then lazy.free_agents.use_queues(capability) end
   for class = 0, 3 do
     if budget <= 0 then break end
     for _, entry in ipairs(redis.call('ZRANGE', KEY.withheld(class, gate), 0, budget - 1)) do
@@ -222,14 +230,38 @@ local function release_all(gate, budget, ready)
   return budget
 end
 
+-- A service that has just recovered may not bear the whole backlog. -> the remaining budget, and when to continue
+local function release_step(gate, budget, ready)
+  local was_probed = redis.call('HEXISTS', KEY.probes, gate) == 1
+  local step = was_probed and (tonumber(redis.call('HGET', KEY.probes, '>' .. gate)) or FIRST_STEP)
+  if not step or step >= budget then return release_all(gate, budget, ready), now end
+  redis.call('HSET', KEY.probes, '>' .. gate, digits(step * 2))
+  return budget - step + release_all(gate, step, ready), now + STEP_MS
+end
+
+-- -> the class and the entry of the task that has waited longest since it failed in an outage | nil
+local function oldest_failed(gate)
+  local found, oldest = {}, math.huge
+  for class = 0, 3 do
+    local list = KEY.withheld(class, gate)
+    local entry, at = unpack(redis.call('ZRANGE', list, digits(BEHIND), '+inf', 'BYSCORE', 'LIMIT', 0, 1, 'WITHSCORES'))
+    if entry and tonumber(at) < oldest then
+      found, oldest = { class, entry }, tonumber(at)
+    end
+  end
+  return unpack(found)
+end
+
 -- Releases tasks until one holds the ticket: the most urgent and oldest, but those of the latest probe's party last.
+-- A task that has failed may have a bad input, so those take turns after all others, whatever their priority.
 -- -> the remaining budget
 local function release_probe(gate, budget, ready)
   local prober, suspect = read_ticket(gate)
   for _, takes_suspects in ipairs({ false, true }) do
     for class = 0, 3 do
       if not yields_to(prober, class) then break end
-      for _, entry in ipairs(redis.call('ZRANGE', KEY.withheld(class, gate), 0, MAX_CANDIDATES - 1)) do
+      local list, before = KEY.withheld(class, gate), '(' .. digits(BEHIND)
+      for _, entry in ipairs(redis.call('ZRANGE', list, '-inf', before, 'BYSCORE', 'LIMIT', 0, MAX_CANDIDATES)) do
         if takes_suspects or select(2, decode_task_entry(entry)) ~= suspect then
           release(gate, class, entry, ready)
           budget, prober = budget - 1, read_ticket(gate)
@@ -237,6 +269,12 @@ local function release_probe(gate, budget, ready)
         end
       end
     end
+  end
+  while budget > 0 and not prober do
+    local class, entry = oldest_failed(gate)
+    if not entry then break end
+    release(gate, class, entry, ready)
+    budget, prober = budget - 1, read_ticket(gate)
   end
   return budget
 end
@@ -315,7 +353,10 @@ local function release_due(budget, ready)
     if budget <= 0 then break end
     local state = closed(gate)
     local next_at
-    if state then budget = release_rerouted(gate, budget, ready) end
+    if state then
+      redis.call('HDEL', KEY.probes, '>' .. gate)
+      budget = release_rerouted(gate, budget, ready)
+    end
     if budget <= 0 then break end
     if gate == SUSPECTS then
       lazy.suspects.review()
@@ -324,8 +365,8 @@ local function release_due(budget, ready)
         or has_withheld(gate) and now + TICKET_CHECK_MS
         or lazy.suspects.has_seats() and now + GATE_CHECK_MS
     elseif not state then
-      budget = release_all(gate, budget, ready)
-      next_at = has_withheld(gate) and now
+      budget, next_at = release_step(gate, budget, ready)
+      next_at = has_withheld(gate) and next_at
     elseif now < state.probe_at then
       next_at = math.min(state.probe_at, now + GATE_CHECK_MS)
     else
@@ -336,7 +377,7 @@ local function release_due(budget, ready)
       redis.call('ZADD', KEY.gates, digits(next_at), gate)
     else
       redis.call('ZREM', KEY.gates, gate)
-      redis.call('HDEL', KEY.probes, gate, '#' .. gate)
+      redis.call('HDEL', KEY.probes, gate, '#' .. gate, '>' .. gate)
     end
   end
   return budget

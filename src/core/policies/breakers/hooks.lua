@@ -18,8 +18,8 @@ end
 
 -- An agent applies its breaker to messages itself: it stops consuming, whereas a refused message would return.
 --
--- A breaker counts each task once. So in an outage the retries of a failing agent do not go ahead of older tasks, or the
--- first tasks would use up their attempts before enough others have failed to open it.
+-- A breaker counts each task once. So if errors do not show an outage, the retries of a failing agent do not go ahead of
+-- older tasks, or the first tasks would use up their attempts before enough others have failed to open it.
 function hooks.refused(instance, route, task, via)
   if task and via ~= 'message' and has_gates() and lazy.gates.blocks_agent(instance, task.capability) then
     return 'breaker'
@@ -39,6 +39,12 @@ end
 
 function hooks.started(id, task, holder, token, unsaved, note)
   if has_gates() then lazy.gates.started(id, task) end
+  if task.waits_for_breaker then redis.call('HDEL', KEY.task(id), TASK.waits_for_breaker) end
+end
+
+function hooks.attempt_ended(id, task, settlement, has_run)
+  if settlement.outage then redis.call('HSET', KEY.task(id), TASK.outage, settlement.outage) end
+  if settlement.gate then redis.call('HSET', KEY.task(id), TASK.waits_for_breaker, settlement.gate) end
 end
 
 function hooks.timers(timed, polled) table.insert(timed, KEY.gates) end

@@ -6,7 +6,7 @@ export const breakerKeys = {
   // These three are named like `waiters`, so that existing Redis users may access them.
   gates: key(
     'waiters:#gates',
-    'zset; paused:<capability>, suspects, or the name of a fleet-wide breaker -> ms when to check whether its withheld tasks may be released',
+    'zset; paused:<capability>, suspects, or the name of a fleet-wide breaker or that of a service -> ms when to check whether its withheld tasks may be released',
   ),
   withheld: key(
     (priority: PriorityClass, gate: string) => `waiters:#gate:p${priority}:${gate}`,
@@ -14,7 +14,7 @@ export const breakerKeys = {
   ),
   probes: key(
     'waiters:#probes',
-    'hash; breaker -> "<ms> <ms when it expires> <task id> <agent>/<tenant>" of the latest task let through as its probe; until the breaker closes',
+    'hash; breaker -> "<ms> <ms when it expires> <task id> <agent>/<tenant>" of the latest task let through as its probe, and "><breaker>" -> how many tasks to release next; until its tasks are released',
   ),
 
   breakers: key('breakers', 'hash; name -> JSON state of each breaker that opened in the last day'),
@@ -22,6 +22,11 @@ export const breakerKeys = {
   breakerWindow: key(
     (breaker: string) => `breaker-window:${breaker}`,
     'hash per breaker; "<ms> s" and "<ms> f" -> outcomes counted in that slice of its window; TTL two windows',
+  ),
+  // Named like `breakerWindow`, so that existing Redis users may access it.
+  breakerOutage: key(
+    (breaker: string) => `breaker-window:#outage:${breaker}`,
+    'string per breaker whose service is in an outage; "<ms> <ms>": when the call that showed this began and ended; TTL two days',
   ),
   breakerReporters: key(
     (breaker: string) => `breaker-reporters:${breaker}`,

@@ -4,7 +4,7 @@ import { isoTime } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
 import { type Breaker, tenantOf } from './contract.js';
 import type { BreakerAnswer } from './redis-store.js';
-import { capabilityOf, isFleetWide, triedIn } from './rules.js';
+import { capabilityOf, isFleetWide, isGate, triedIn } from './rules.js';
 
 /** Converts a state to its public form, with ISO 8601 times. */
 export function toBreaker({ name, now, state }: Pick<BreakerAnswer, 'name' | 'now' | 'state'>): Breaker {
@@ -60,6 +60,6 @@ export async function closeBreaker(
     breakers.accept(closed);
     if (answer.changed === undefined && closed.changed !== undefined) answer = closed;
   }
-  if (answer.changed !== undefined && isFleetWide(name)) await taskCommands.releaseDue();
+  if (answer.changed !== undefined && isGate(name)) await taskCommands.releaseDue();
   return answer;
 }

@@ -22,6 +22,8 @@ local state, changed = cjson.decode(json), ''
 state.probe, state.tryAt, state.reason, state.since = nil, nil, nil, now
 if result == 'succeeded' then
   state.state, state.error, changed = 'closed', nil, 'closed'
+  -- The service may fail again under load, so its outage lasts until another call succeeds.
+  if not string.find(name, '^tenant:') and not string.find(name, '@', 1, true) then begin_outage(name, 0) end
 elseif result == 'failed' then
   state.state, state.trips, state.by, changed = 'open', before.trips + 1, holder, 'open'
   state.tryAt = now + open_for(before.rules, state.trips, tonumber(random))

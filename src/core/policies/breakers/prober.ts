@@ -69,7 +69,7 @@ export class Prober {
       else return true;
       return false;
     });
-    return { end };
+    return { holder, end };
   }
 
   /** Renews the lease until cancelled, for at most `maxMs`, so that a hung call cannot keep the breaker half open. */

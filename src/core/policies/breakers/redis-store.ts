@@ -64,6 +64,8 @@ export interface BreakerReport {
    * half of the volume, so one bad agent cannot block the others.
    */
   readonly reporter?: { readonly id: string; readonly failing: boolean; readonly outcomes: number };
+  /** The ms since the latest successful call began, and since it ended. It may end an outage. */
+  readonly success?: { readonly beganAgo: number; readonly endedAgo: number } | undefined;
   /** This breaker does not open while the named one is open. */
   readonly unless?: string;
   /** In [0, 1): the jitter of the time it stays open. */
@@ -88,6 +90,7 @@ export type ProbeResult = 'succeeded' | 'failed' | 'released';
 
 /** A reserved probe. Its holder renews the reservation. */
 export interface Probe {
+  readonly holder: string;
   /** Reports the result; only the first call counts. Never rejects. */
   end(result: ProbeResult, error?: BreakerError): Promise<void>;
 }
@@ -100,6 +103,7 @@ const scripts = {
   probe: script('probe'),
   probed: script('probed'),
   order: script('order'),
+  outage: script('outage'),
   list: loadReader('core/policies/breakers', 'list'),
 };
 
@@ -150,6 +154,13 @@ export class BreakerStore {
     return answerOf(name, (await this.#run('probed', args)) as string[]);
   }
 
+  /** Whether the breaker's service is in an outage. With `failedMs`, a failed call of that duration begins one. */
+  async outage(name: string, failedMs?: number): Promise<{ readonly isDown: boolean; readonly now: number }> {
+    const args = [name, failedMs === undefined ? '' : Math.round(failedMs)];
+    const [isDown, now] = (await this.#run('outage', args)) as [number, string];
+    return { isDown: isDown === 1, now: Number(now) };
+  }
+
   /** Opens the breaker manually, for `forMs` or until an operator closes it. */
   async open(
     name: string,
@@ -182,7 +193,7 @@ export class BreakerStore {
 }
 
 function argumentsOf(report: BreakerReport): Argument[] {
-  const { name, succeeded, failed, rules, by, trip, error, reporter, unless, random } = report;
+  const { name, succeeded, failed, rules, by, trip, error, reporter, unless, random, success } = report;
   return [
     name,
     succeeded,
@@ -197,6 +208,8 @@ function argumentsOf(report: BreakerReport): Argument[] {
     random,
     rules.windowMs,
     reporter?.outcomes ?? 0,
+    success?.beganAgo ?? '',
+    success?.endedAgo ?? '',
   ];
 }
 

@@ -14,6 +14,7 @@
 --   random: a number from 0 to 1
 --   window_ms
 --   own_calls: number of calls in the reporter's window
+--   began_ago, ended_ago: the ms since the latest successful call began, and since it ended
 -- Reply, per report: state JSON | "", "open" if this call opened it | "", ms now
 --
 -- The window is divided into slices. Its hash counts '<ms of the slice> s' (succeeded) and '<ms> f' (failed).
@@ -79,15 +80,24 @@ local function majority_fails(name, key, since, volume)
   return agents == 0 or failing * 2 > agents and (agents == 1 or calls >= volume)
 end
 
+-- A service that is shutting down still completes the calls that it has accepted, so an earlier call proves nothing.
+local function end_outage(name, began_ago, ended_ago)
+  local began, ended = string.match(redis.call('GET', KEY.breakerOutage(name)) or '', '^(%S+) (%S+)$')
+  if began and now - began_ago >= tonumber(began) and now - ended_ago >= tonumber(ended) then
+    redis.call('DEL', KEY.breakerOutage(name))
+  end
+end
+
 local answers = {}
-for i = 3, #ARGV, 13 do
+for i = 3, #ARGV, 15 do
   local name, succeeded, failed, rules_json, by, trip, err = unpack(ARGV, i, i + 6)
-  local reporter, fails, unless, random, window_ms, own_calls = unpack(ARGV, i + 7, i + 12)
+  local reporter, fails, unless, random, window_ms, own_calls, began_ago, ended_ago = unpack(ARGV, i + 7, i + 14)
   succeeded, failed, window_ms = tonumber(succeeded), tonumber(failed), tonumber(window_ms)
   local before, json = read(name)
   local changed = ''
   -- Calls that end while the breaker is open began before it opened, so they are not counted.
   if not is_open(before) then
+    if began_ago ~= '' then end_outage(name, tonumber(began_ago), tonumber(ended_ago)) end
     local window, reporters = KEY.breakerWindow(name), KEY.breakerReporters(name)
     local width = math.max(1, math.floor(window_ms / SLICES))
     local slice = now - now % width

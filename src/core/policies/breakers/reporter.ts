@@ -117,7 +117,9 @@ export class BreakerReporter {
   }
 
   #reportsOf({ circuit, fleet }: ReportedCircuit, counted: Counted): [BreakerReport, own?: BreakerReport] {
-    const { succeeded, failed, tripped, error } = counted;
+    const { succeeded, failed, tripped, error, latest } = counted;
+    const ago = (time: number): number => Math.round(this.#deps.clock.monotonic() - time);
+    const success = latest && { beganAgo: ago(latest.beganAt), endedAgo: ago(latest.endedAt) };
     const common = {
       succeeded,
       failed,
@@ -126,11 +128,11 @@ export class BreakerReporter {
       random: this.#deps.random(),
       error,
     };
-    if (fleet === undefined) return [{ ...common, name: circuit.name, trip: tripped }];
+    if (fleet === undefined) return [{ ...common, name: circuit.name, trip: tripped, success }];
     const reporter = { id: fleet.reporter, failing: circuit.failing, outcomes: circuit.outcomes };
     return [
       // The fleet's breaker first: if all agents fail, it opens, and the agents' own breakers stay closed.
-      { ...common, name: fleet.name, trip: tripped && circuit.failsSlowly, reporter },
+      { ...common, name: fleet.name, trip: tripped && circuit.failsBesidesWindow, reporter, success },
       { ...common, name: circuit.name, trip: tripped, unless: fleet.name },
     ];
   }

@@ -159,6 +159,9 @@ export const tenantBreaker = (capability: string, tenant: string, agent?: string
 /** Whether the breaker concerns the tasks of a capability, or of one of its tenants, on all agents. */
 export const isFleetWide = (name: string): boolean => /^(capability|tenant:[^.:]+):/.test(name);
 
+/** Whether the store withholds tasks while the breaker is open: it is fleet-wide, or that of a service. */
+export const isGate = (name: string): boolean => isFleetWide(name) || !/[:@]/.test(name);
+
 /** The agents of a release open fleet-wide breakers of their own, such as 'capability:deploy/v2'. */
 export const inRelease = (breaker: string, release: string | undefined): string =>
   release === undefined ? breaker : `${breaker}/${release}`;

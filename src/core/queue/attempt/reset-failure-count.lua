@@ -10,5 +10,5 @@ local id, token = unpack(ARGV, 4, 5)
 local key = KEY.task(id)
 local task = HMGET(key, TASK.state, TASK.token)
 if task.state ~= 'running' or task.token ~= token then return 0 end
-redis.call('HDEL', key, TASK.failed_attempts, TASK.lost_attempts, TASK.rate_limited, TASK.failed_on)
+redis.call('HDEL', key, TASK.failed_attempts, TASK.lost_attempts, TASK.rate_limited, TASK.outage, TASK.failed_on)
 return 1

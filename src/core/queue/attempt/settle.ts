@@ -72,6 +72,8 @@ export interface EndedAttempt {
   readonly isOverdue?: boolean;
   /** The only limits that the attempt may pause. undefined: any. */
   readonly pausable?: readonly string[] | undefined;
+  /** Lets a policy replace the verdict on a failure. Safe to repeat. */
+  amend?(end: AttemptEnd, verdict: Verdict): Promise<Verdict>;
   /** Whether to retry after `tries` Redis failures. */
   shouldRetry(tries: number): boolean;
 }
@@ -109,7 +111,9 @@ export async function settleAttempt(
     maxAttempts,
     random: random(),
   });
-  let verdict = forBegunWork(decided, attempt, finalAdviceFor(end, attempt));
+  const isAmendable = 'error' in end && attempt.amend !== undefined;
+  const amended = isAmendable ? await whileSettling(deps, attempt, () => attempt.amend!(end, decided)) : decided;
+  let verdict = forBegunWork(amended, attempt, finalAdviceFor(end, attempt));
   if (verdict.do === 'complete' && deps.values.isLarge(verdict.output))
     verdict = await completeWithBlob(deps, attempt, verdict.output);
   const isCompleted = verdict.do === 'complete';

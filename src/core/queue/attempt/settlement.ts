@@ -29,6 +29,8 @@ function verdictDetails(verdict: Verdict): object | undefined {
       return {
         delay_ms: Math.ceil(verdict.afterMs),
         is_rate_limited: verdict.isRateLimited,
+        gate: verdict.gate,
+        outage: verdict.outage && JSON.stringify(verdict.outage),
         is_held: HOLDING_CODES.includes(verdict.error.code) || undefined,
       };
     case 'die':

@@ -2,7 +2,7 @@
 
 import type { ErrorRecord } from '../../../base/errors/record.js';
 import type { PriorityClass } from '../../../base/priority.js';
-import type { TaskReason } from '../../tasks/contract.js';
+import type { Task, TaskReason } from '../../tasks/contract.js';
 import type { Grant, ReadyTask, SettleAnswer } from '../task/store-types.js';
 import type { Untrusted } from '../task/untrusted/contract.js';
 import type { Overdue } from '../timers/store.js';
@@ -93,7 +93,16 @@ export type Verdict =
    * The task is deferred, by an open circuit breaker for example. It waits as for a retry, but the attempt does not
    * count as failed. `isRateLimited` increments the task's `rate_limited`.
    */
-  | { readonly do: 'put_off'; readonly afterMs: number; readonly error: ErrorRecord; readonly isRateLimited?: true }
+  | {
+      readonly do: 'put_off';
+      readonly afterMs: number;
+      readonly error: ErrorRecord;
+      readonly isRateLimited?: true;
+      /** After the delay, the task waits until this breaker is closed. */
+      readonly gate?: string | undefined;
+      /** The attempt has failed in this outage. It enters the task's history, although it does not count. */
+      readonly outage?: Task['outage'];
+    }
   /**
    * The handler starts a long wait and frees its slot. The task reruns from the start when all targets have finished
    * (or one, with `any`), or after `afterMs` at the latest. The attempt does not count as failed. A target is a task

@@ -46,6 +46,10 @@ function verdicts.put_off(settlement, task, changes)
   end_attempt(settlement, task, not settlement.is_unstarted)
   if settlement.is_rate_limited or settlement.is_held then allow_rerun(settlement) end
   if settlement.is_rate_limited then redis.call('HINCRBY', KEY.task(id), TASK.rate_limited, 1) end
+  if settlement.outage then
+    add_to_history(id, task.attempt, task.holder, task.started_at, settlement.error)
+    lazy.agents.record_failure(id, task)
+  end
   redis.call('ZADD', KEY.timers, digits(now + delay_ms), id)
   store_waiting(id, 'retrying', TASK.error, settlement.error, TASK.due_at, digits(now + delay_ms))
   changes.delay_ms = delay_ms

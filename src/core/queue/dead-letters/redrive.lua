@@ -163,6 +163,8 @@ redis.call(
   TASK.failed_attempts,
   TASK.lost_attempts,
   TASK.rate_limited,
+  TASK.outage,
+  TASK.waits_for_breaker,
   TASK.failed_on,
   TASK.progress,
   TASK.progress_note

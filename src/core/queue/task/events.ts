@@ -126,7 +126,7 @@ export const taskEvents = {
     message: (e) => `attempt ${e.attempt} of task ${e.task} failed, retry in ${e.after_ms} ms`,
   }),
   /**
-   * A provider's rate limit, an open circuit breaker, a pause or a deadlock deferred the task, without using up an
+   * A provider's rate limit, an outage, an open circuit breaker, a pause or a deadlock deferred the task, without using up an
    * attempt. See docs/guides/models.md and docs/guides/breakers.md.
    */
   'task.put_off': event<
@@ -134,7 +134,7 @@ export const taskEvents = {
   >({
     level: 'info',
     message: (e) =>
-      `attempt ${e.attempt} of task ${e.task} was deferred by a rate limit, an open circuit breaker, a pause or a deadlock, next attempt in ${e.after_ms} ms`,
+      `attempt ${e.attempt} of task ${e.task} was deferred by a rate limit, an outage, an open circuit breaker, a pause or a deadlock, next attempt in ${e.after_ms} ms`,
   }),
   /** The handler is waiting for tasks, an approval or a timer. This is not a failure. See docs/guides/workflows.md. */
   'task.suspended': event<

@@ -51,7 +51,7 @@ export const tasksRetried = counter('muster_tasks_retried_total', 'Failed attemp
 export const tasksRedriven = counter('muster_tasks_redriven_total', 'Dead tasks made ready again.', { capability });
 export const tasksPutOff = counter(
   'muster_tasks_put_off_total',
-  'Attempts deferred by a rate limit, an open circuit breaker, a pause or a deadlock. They do not count as failed.',
+  'Attempts deferred by a rate limit, an outage, an open circuit breaker, a pause or a deadlock. They do not count as failed.',
   {
     capability,
   },

@@ -7,7 +7,7 @@ import { inBackground } from '../../../base/async/service.js';
 import { agentOf, BUS_ONLY, keepsStoreConnection } from '../../../base/instances.js';
 import { toPriority } from '../../../base/priority.js';
 import type { CoreInstance } from '../../instance.js';
-import { breakerResult, isRepeat } from '../../policies/breakers/attempt-result.js';
+import { breakerResult, isRepeat, sourceOf } from '../../policies/breakers/attempt-result.js';
 import {
   type AgentCapability,
   breakerRulesWith,
@@ -16,10 +16,11 @@ import {
   namesOf,
 } from '../../policies/breakers/capability.js';
 import type { CountedResult } from '../../policies/breakers/counted.js';
+import { excuse } from '../../policies/breakers/outage.js';
 import { breakerOwner } from '../../policies/breakers/owner.js';
 import { type AttemptEnd, policyOf } from '../../queue/attempt/rules/verdict.js';
 import { dispatchReleased, type EndedAttempt, type SettleDeps, settleAttempt } from '../../queue/attempt/settle.js';
-import type { AttemptStore, RunningAttempt } from '../../queue/attempt/store.js';
+import type { AttemptStore, RunningAttempt, Verdict } from '../../queue/attempt/store.js';
 import type { TaskLookup } from '../../queue/task/lookup.js';
 import { isCompensation } from '../../queue/task/rules/of-workflow.js';
 import type { Grant } from '../../queue/task/store-types.js';
@@ -29,12 +30,12 @@ import type { Task, TaskMessage } from '../contract.js';
 /** Returns the retry policy that an agent declares for a capability, if the registry knows it. */
 export type RetryPolicyOf = (capability: string, holder: string) => RetryPolicy | undefined;
 
-/** Records a settled attempt of `holder` for the circuit breakers. `startedAt` is in ISO 8601, if known. */
+/** Records a settled attempt of `holder` for the circuit breakers. */
 export type OnSettled = (
   attempt: {
     readonly id: string;
     readonly capability: string;
-    readonly startedAt?: string | undefined;
+    readonly durationMs: number;
     readonly tenant?: string | undefined;
     readonly policy?: RetryPolicy;
     readonly token: number;
@@ -48,6 +49,7 @@ export interface SettleForDeps extends SettleDeps {
   readonly prefix: string;
   readonly offered: RetryPolicyOf;
   readonly counted: OnSettled;
+  readonly excuse: (attempt: EndedAttempt, end: AttemptEnd, verdict: Verdict) => Promise<Verdict>;
   /** The display name of an agent. */
   readonly nameOf: (agent: string) => string;
 }
@@ -95,6 +97,7 @@ export async function settleFor(
     assigns: deps.taskCommands.assigns,
     isWorkflow: deps.backup !== undefined && (await deps.backup.types.isWorkflow(capability)) === true,
     isOverdue: end.kind === 'timed_out',
+    amend: (failed, verdict) => deps.excuse(ended, failed, verdict),
     // Retry only once: the caller is waiting for the response and will repeat its report.
     shouldRetry: (tries) => tries < 2,
   };
@@ -105,6 +108,7 @@ export async function settleFor(
   if (!keepsStoreConnection(holder)) {
     const facts = {
       tenant: message.tenant,
+      durationMs: ended.durationMs,
       isCompensation: isCompensation(held.id, message.parameters),
       policy: policyOf(ended),
     };
@@ -153,12 +157,21 @@ export async function settleForDeps(instance: CoreInstance): Promise<SettleForDe
     offered: (capability, holder) => registry.retryPolicy(capability, holder),
     prefix: instance.config.MUSTER_PREFIX,
     nameOf: (agent) => registry.get(agent)?.agent_name ?? agent,
+    excuse(attempt, end, verdict) {
+      const { capability, holder, message } = attempt;
+      const owner = breakerOwner(registry, holder);
+      const limits = limitsOf(registry.offered(owner.agent, capability));
+      const of = { ...owner, capability, tenant: message.tenant, limits, call: reportedCall(end) };
+      return excuse(instance, attempt, of, end, verdict);
+    },
     counted: (...attempt) => {
       // The task is already settled, so the caller need not wait.
       inBackground(emitter, 'breakers', judge(instance, ...attempt));
     },
   };
 }
+
+const reportedCall = (end: AttemptEnd) => (end.kind === 'failed' ? end.breakerCall : undefined);
 
 async function judge(instance: CoreInstance, ...[attempt, holder, end]: Parameters<OnSettled>): Promise<void> {
   const { breakers, ports } = instance;
@@ -175,7 +188,7 @@ async function judge(instance: CoreInstance, ...[attempt, holder, end]: Paramete
     return;
   if (result === 'released' || limits === false) return;
   if (error !== undefined && isRepeat(history, breakerRulesWith(breakers.rules, limits).windowMs, ignore)) return;
-  count(breakers, of, limits, error, id);
+  count(breakers, of, limits, error, sourceOf(id, attempt.durationMs, end, reportedCall(end)));
 }
 
 /** The name under which an attempt of an HTTP agent reserves probes, so that any process can report their result. */

@@ -62,6 +62,8 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
   const optional = {
     reason: fields.reason === '' ? undefined : fields.reason,
     rate_limited: fields.rate_limited,
+    outage: fields.outage,
+    waits_for_breaker: fields.waits_for_breaker,
     suspensions: fields.suspensions,
     deaths: latestDeath(fields),
     moved_from: fields.moved_from?.split(' '),

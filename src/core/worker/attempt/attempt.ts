@@ -721,7 +721,7 @@ export class Attempt implements Context, Host {
 
   readonly breaker = <T>(name: string, call: () => T | Promise<T>, options?: BreakerOptions): Promise<T> =>
     this.gate.pass(() =>
-      underBreaker(this.client.instance, name, this.gate.section(call), options, () => this.#lifetime.isAborted),
+      underBreaker(this.client.instance, name, this.gate.section(call), options, () => this.#lifetime.isAborted, this),
     );
 
   readonly lock = <T>(lock: string, work: (held: HeldLock) => T | Promise<T>, options?: LockOptions): Promise<T> =>

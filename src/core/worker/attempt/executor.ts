@@ -10,10 +10,13 @@ import { encodeResult } from '../../../base/json/encode.js';
 import { type HandlerCall, type Middleware, throughMiddleware } from '../../../base/middleware.js';
 import type { Cancel, Random } from '../../../base/time/clock.js';
 import { admitAttempt, needsAdmission } from '../../policies/before-handler.js';
+import { AttemptCalls } from '../../policies/breakers/attempt-calls.js';
+import { excuse } from '../../policies/breakers/outage.js';
 import { announceStart } from '../../queue/attempt/claim.js';
 import { graceMsOf } from '../../queue/attempt/grace.js';
 import type { AttemptEnd } from '../../queue/attempt/rules/verdict.js';
 import { type EndedAttempt, failureOf, isCausedByStore, settleAttempt, unstarted } from '../../queue/attempt/settle.js';
+import type { Verdict } from '../../queue/attempt/store.js';
 import type { Policies } from '../../queue/policy.js';
 import type { TaskBackup } from '../../queue/task/backup.js';
 import { Suspended } from '../../queue/task/errors.js';
@@ -353,7 +356,7 @@ export class Executor {
         await resources.calls?.failures.keep(() => this.#lifetime.isAbandoned);
       if (resources.chunks !== undefined)
         await resources.chunks.close(end.kind === 'suspended' && !resources.keepsChunks);
-      const ended = new Ended(this, this.#lifetime, this.#deps);
+      const ended = new Ended(this, this.#lifetime, this.#deps, this.#offered.offer);
       return await settleAttempt(this.#deps, ended, end);
     } catch (error) {
       reportFailure(this.#deps.emitter, 'settle', error);
@@ -383,8 +386,10 @@ class Ended implements EndedAttempt {
   readonly hasCalledHandler: boolean;
   readonly span: string | undefined;
   readonly #lifetime: Lifetime;
+  readonly #context: Attempt;
+  readonly #offer: Offer | undefined;
 
-  constructor(executor: Executor, lifetime: Lifetime, deps: ExecutorDeps) {
+  constructor(executor: Executor, lifetime: Lifetime, deps: ExecutorDeps, offer: Offer | undefined) {
     const { attempt } = executor;
     this.id = attempt.id;
     this.capability = attempt.capability;
@@ -403,6 +408,15 @@ class Ended implements EndedAttempt {
     this.hasCalledHandler = attempt.hasCalledHandler;
     this.span = executor.span;
     this.#lifetime = lifetime;
+    this.#context = attempt;
+    this.#offer = offer;
+  }
+
+  amend(end: AttemptEnd, verdict: Verdict): Promise<Verdict> {
+    const { client, capability, agent, tenant, agentRelease: release } = this.#context;
+    const call = AttemptCalls.causeOf(this.#context, end);
+    const of = { capability, agent, tenant, release, limits: this.#offer?.breaker ?? {}, call };
+    return excuse(client.instance, this, of, end, verdict);
   }
 
   shouldRetry(): boolean {

@@ -8,7 +8,8 @@
 import { inBackground, repeat, reportFailure, type Service } from '../../../base/async/service.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
-import { breakerResult } from '../../policies/breakers/attempt-result.js';
+import { AttemptCalls, type CallingContext } from '../../policies/breakers/attempt-calls.js';
+import { breakerResult, sourceOf } from '../../policies/breakers/attempt-result.js';
 import {
   breakerRulesWith,
   count,
@@ -206,15 +207,8 @@ export class OpenCapabilities {
   }
 
   /** Call it when an attempt has ended. Records its result for the breakers, or completes the probe. */
-  ended(
-    {
-      id,
-      capability,
-      message,
-      timeoutMs,
-    }: Pick<EndedAttempt, 'id' | 'capability' | 'message'> & { readonly timeoutMs: number | undefined },
-    end: AttemptEnd | 'abandoned',
-  ): void {
+  ended(attempt: Ended, end: AttemptEnd | 'abandoned'): void {
+    const { id, capability, message, timeoutMs } = attempt;
     const state = this.#states.get(capability);
     if (state === undefined) return;
     const { breaker = {} } = state.offer;
@@ -243,7 +237,7 @@ export class OpenCapabilities {
     }
     if (result === 'released' || breaker === false) return;
     if (error !== undefined && state.failures.has(id, breakerRulesWith(breakers.rules, breaker).windowMs)) return;
-    count(breakers, scope, breaker, error, id);
+    count(breakers, scope, breaker, error, sourceOf(id, attempt.durationMs, end, AttemptCalls.causeOf(attempt, end)));
   }
 
   stop(): void {
@@ -253,5 +247,8 @@ export class OpenCapabilities {
     for (const state of this.#states.values()) state.timer?.();
   }
 }
+
+type Ended = CallingContext &
+  Pick<EndedAttempt, 'capability' | 'message' | 'durationMs'> & { readonly timeoutMs: number | undefined };
 
 const refusing = (offer: Offer, refusal: Error): CheckedOffer => ({ ...offer, refusal });

@@ -2,6 +2,7 @@
 // be retried.
 
 import { errorMessage, propertyOf } from '../../../base/errors/record.js';
+import { adviceOf, EXHAUSTED } from '../../../base/errors/retry-advice.js';
 import { FINAL_ADVICE } from '../../queue/attempt/begun-work.js';
 import { FailureIsFinal } from '../histories/errors.js';
 import { abandonTasks, type ThrownCode } from './abandoned.js';
@@ -43,6 +44,7 @@ export async function endFailedAttempt(
   const hasFailed = (name: string): boolean => progress.steps.get(name)?.error !== undefined;
   // A report that is repeated finds its failures dropped.
   const causes = reported?.causes.filter(hasFailed) ?? failures.stepsIn(error);
+  const wereRetried = causes.every((name) => (progress.steps.get(name)?.attempts ?? 0) > 1);
   const begun = [...(reported?.begun ?? asked.keys())];
   const failed = begun.filter(hasFailed);
   // A failure may have become final in a write that is still in progress.
@@ -74,5 +76,8 @@ export async function endFailedAttempt(
   const retried = reported?.retried ?? causes.filter((name) => policyOf(name) !== undefined);
   // Another attempt would fail in the same way, or multiply the retries of the step.
   if (final === undefined && (retried.length === 0 || defersTask(error))) return error;
+  // The steps may run again, so the task can still outlast an outage.
+  if (final === undefined && wereRetried && adviceOf(error, 0).retryable)
+    Reflect.defineProperty(Object(error), EXHAUSTED, { value: true });
   return withoutRetry(error, policyOf(retried[0]));
 }

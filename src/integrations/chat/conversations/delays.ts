@@ -1,6 +1,6 @@
 // What the stream of an open turn cannot show, because no agent is running the task that would write it.
 
-import { DEFERRING_CODES, RATE_LIMIT_WAIT } from '../../../core/queue/attempt/rules/verdict.js';
+import { DEFERRING_CODES, OUTAGE_WAIT, RATE_LIMIT_WAIT } from '../../../core/queue/attempt/rules/verdict.js';
 import { membersOf } from '../../../core/queue/graph/cancellation/members.js';
 import type { TreeTask } from '../../../core/queue/task/lookup.js';
 import { APPROVAL, REFUSAL } from '../../../core/queue/task/rules/reserved-keys.js';
@@ -28,14 +28,15 @@ const MAX_HISTORIES = 20;
 export async function isDelayed(deps: ChatDeps, task: string, silentMs = 0): Promise<boolean> {
   const holds = async ({ id, status }: TreeTask): Promise<boolean> => {
     if (status === 'retrying')
-      return [...DEFERRING_CODES, RATE_LIMIT_WAIT].includes((await deps.tasks.find(id))?.error?.code);
+      return [...DEFERRING_CODES, RATE_LIMIT_WAIT, OUTAGE_WAIT].includes((await deps.tasks.find(id))?.error?.code);
+    if (status === 'ready') return (await deps.tasks.find(id))?.waits_for_breaker !== undefined;
     if (status === 'running' && silentMs >= SILENT_MS.model) {
       const { doing = {} } = (await deps.histories.workflows.find(id)) ?? {};
       if (Object.keys(doing).some((name) => parseAiStep(name)?.kind === 'model')) return true;
     }
     return Boolean((await progressOfTask(deps.histories, id))?.retries.size);
   };
-  const states = ['retrying', 'suspended', ...(silentMs >= SILENT_MS.retry ? ['running'] : [])];
+  const states = ['ready', 'retrying', 'suspended', ...(silentMs >= SILENT_MS.retry ? ['running'] : [])];
   const members = (await membersOf(deps.tasks, task)).filter(({ status }) => states.includes(status));
   return (await Promise.all(members.slice(0, MAX_HISTORIES).map(holds))).includes(true);
 }

@@ -1,10 +1,11 @@
-// Copies pauses, caps, fleet-wide breakers and releases from partition 0 to the others, whose scripts enforce them. The
-// process that makes a change copies it. Managers repeat the copy, since that process may fail, or a partition lose its data.
+// Copies pauses, caps, releases and the breakers that are gates from partition 0 to the others, whose scripts enforce
+// them. The process that makes a change copies it. Managers repeat the copy, since that process may fail, or a
+// partition lose its data.
 
 import type { Cap } from '../../../core/policies/backlog/caps.js';
 import type { ClosedGates } from '../../../core/policies/breakers/gate-store.js';
 import type { BreakerAnswer } from '../../../core/policies/breakers/redis-store.js';
-import { isFleetWide } from '../../../core/policies/breakers/rules.js';
+import { isGate } from '../../../core/policies/breakers/rules.js';
 import type { StoredRelease } from '../../../core/policies/releases/store.js';
 import type { PartitionStores } from './ports.js';
 import { PartitionRouter, type Report } from './router.js';
@@ -38,7 +39,7 @@ export function copyingGates<All extends PartitionStores>(
       joined.releases.stored(),
     ]);
     const open = all.flatMap(({ name, state }) =>
-      isFleetWide(name) && state !== undefined && state.state !== 'closed' ? [[name, state] as const] : [],
+      isGate(name) && state !== undefined && state.state !== 'closed' ? [[name, state] as const] : [],
     );
     return { paused: [...paused].sort(), breakers: open, caps, releases: stored };
   };
@@ -53,7 +54,7 @@ export function copyingGates<All extends PartitionStores>(
   const tryToCopy = (): Promise<void> => copy().catch(report);
   const copied = async <Answer extends BreakerAnswer>(answer: Answer): Promise<Answer> => {
     // Not awaited: a probe must not wait for a partition that is unavailable.
-    if (isFleetWide(answer.name)) void tryToCopy();
+    if (isGate(answer.name)) void tryToCopy();
     return answer;
   };
   const ordered = async (answer: BreakerAnswer): Promise<BreakerAnswer> => {
@@ -75,11 +76,12 @@ export function copyingGates<All extends PartitionStores>(
     breakers: {
       async report(reports) {
         const answers = await breakers.report(reports);
-        if (answers.some(({ name, changed }) => changed !== undefined && isFleetWide(name))) void tryToCopy();
+        if (answers.some(({ name, changed }) => changed !== undefined && isGate(name))) void tryToCopy();
         return answers;
       },
       probe: (...args) => breakers.probe(...args).then(copied),
       probed: (...args) => breakers.probed(...args).then(copied),
+      outage: (...args) => breakers.outage(...args),
       open: (...args) => breakers.open(...args).then(ordered),
       close: (...args) => breakers.close(...args).then(ordered),
       list: () => breakers.list(),

@@ -243,21 +243,21 @@ async function questionOf({ tasks }: CoreReader, task: Task): Promise<Pick<WhySn
   return { question, dataTerms };
 }
 
-/** The open breaker of the task's capability, or else that of its tenant. */
+/** The open breaker of the task's capability, or else that of its tenant, or of the service that it waits for. */
 async function breakerOf(
   { breakers }: CoreReader,
   task: Task,
   release: string | undefined,
 ): Promise<WhySnapshot['breaker']> {
-  const { id, capability, tenant, parameters } = task;
+  const { id, capability, tenant, parameters, waits_for_breaker: service } = task;
   if (isCompensation(id, parameters)) return undefined;
   const all = await breakers.list();
   const find = (name: string) =>
     all.find((breaker) => breaker.name === name && breaker.state?.state !== 'closed')?.state;
   const name = fleetWideBreakers(capability, tenant, release).find(find);
-  return name === undefined
-    ? undefined
-    : { ...find(name)!, tenant: tenantOf(name)?.tenant, release: releaseOfBreaker(name) };
+  if (name !== undefined) return { ...find(name)!, tenant: tenantOf(name)?.tenant, release: releaseOfBreaker(name) };
+  const ofService = service === undefined ? undefined : find(service);
+  return ofService && { ...ofService, service };
 }
 
 /** The limit at which the task waits and its position there, or undefined if it waits at none. */

@@ -27,6 +27,8 @@ export const DEFERRING_CODES: readonly unknown[] = [
 ];
 /** The code under which a task stores the rate-limit response that defers it. It is never thrown. */
 export const RATE_LIMIT_WAIT = 'RATE_LIMIT_WAIT';
+/** Likewise for a failure during the outage of a service. */
+export const OUTAGE_WAIT = 'OUTAGE_WAIT';
 /**
  * The delay for a paused capability, and for an open breaker with no known retry time (held open by an operator, or
  * owned by another program).
@@ -34,7 +36,7 @@ export const RATE_LIMIT_WAIT = 'RATE_LIMIT_WAIT';
 const DEFAULT_WAIT_MS = 10_000;
 const MAX_WAIT_MS = 300_000;
 /** Doubles with each attempt, since the handler runs again without knowing whether the outage has ended. */
-const OUTAGE_WAIT_MS = 1000;
+const STORE_WAIT_MS = 1000;
 
 /** An error, and what it says about its retry. */
 export interface Failure extends RetryAdvice {
@@ -128,7 +130,7 @@ function decideFailure(failure: Failure, about: SettleContext): Verdict {
   if (DEFERRING_CODES.includes(error.code)) return defer(error, failure.retryAfterMs ?? DEFAULT_WAIT_MS, about);
   if (failure.isOutage === true) {
     const earlierAttempts = (about.attempt ?? 1) - 1;
-    return defer(error, exponentialMs(OUTAGE_WAIT_MS, MAX_WAIT_MS, earlierAttempts), about);
+    return defer(error, exponentialMs(STORE_WAIT_MS, MAX_WAIT_MS, earlierAttempts), about);
   }
   const rateLimitWait = waitForRateLimit(failure, about);
   if (rateLimitWait !== undefined) return rateLimitWait;

@@ -160,8 +160,8 @@ function pauseText({ pause, nowMs }: QueueSnapshot): string {
 function breakerOpen(snapshot: QueueSnapshot): Cause | undefined {
   const { breaker, task, nowMs } = snapshot;
   if (breaker === undefined) return undefined;
-  const { tenant, release } = breaker;
-  const name = inRelease(
+  const { tenant, release, service } = breaker;
+  const name = service ?? inRelease(
     tenant === undefined ? fleetBreaker(task.capability) : tenantBreaker(task.capability, tenant),
     release,
   );
@@ -180,7 +180,7 @@ function breakerOpen(snapshot: QueueSnapshot): Cause | undefined {
         : `; the next probe starts ${inMs === 0 ? 'as soon as an agent takes a task' : `in ${formatDuration(inMs)}`}`;
   return [
     'breaker_open',
-    `the circuit breaker of '${task.capability}'${tenant === undefined ? '' : ` for tenant '${tenant}'`} has been open for ${formatDuration(Math.max(0, nowMs - breaker.since))} because ${why}${next}`,
+    `the circuit breaker of '${service ?? task.capability}'${tenant === undefined ? '' : ` for tenant '${tenant}'`} has been open for ${formatDuration(Math.max(0, nowMs - breaker.since))} because ${why}${next}`,
     {
       breaker: name,
       since: new Date(breaker.since).toISOString(),

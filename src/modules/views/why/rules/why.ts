@@ -5,7 +5,7 @@ import { describeError } from '../../../../base/errors/describe.js';
 import { BUS_ONLY } from '../../../../base/instances.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count, endSentence, list, shorten } from '../../../../base/wording.js';
-import { CHANGED_CODE_ERRORS, RATE_LIMIT_WAIT } from '../../../../core/queue/attempt/rules/verdict.js';
+import { CHANGED_CODE_ERRORS, OUTAGE_WAIT, RATE_LIMIT_WAIT } from '../../../../core/queue/attempt/rules/verdict.js';
 import { cancelledText } from '../../../../core/queue/graph/cancellation/rules.js';
 import { RESUMED, undoneBy } from '../../../../core/queue/task/rules/of-workflow.js';
 import { APPROVAL, ORDER } from '../../../../core/queue/task/rules/reserved-keys.js';
@@ -277,6 +277,13 @@ function explainTimed(snapshot: StoredTaskSnapshot): Explained {
       reason: 'rate_limited',
       sentence: `Deferred: attempt ${attemptsBegun(task)} hit the rate limit of a provider and does not count as failed; ${tries}. ${errorText(snapshot, task.error.message)}`,
       facts: { ...facts, rate_limited: task.rate_limited },
+    };
+  }
+  if (task.status === 'retrying' && task.error?.code === OUTAGE_WAIT) {
+    return {
+      reason: 'retrying',
+      sentence: `Deferred: attempt ${attemptsBegun(task)} failed during an outage and does not count as failed; ${tries}. ${errorText(snapshot, task.error.message)}`,
+      facts,
     };
   }
   if (task.status === 'retrying' && task.error?.code === 'CAPABILITY_PAUSED') {
