@@ -1,6 +1,7 @@
 // Converts any thrown value to a record of bounded plain strings that can be stored and sent. Never throws, even if
 // reading the value does.
 import { inspect, types } from 'node:util';
+import { withOutput } from './command-output.js';
 import { MusterError } from './muster-error.js';
 
 /** An error as it appears in messages, results and Redis. The thrown value itself may hold secrets or not be JSON. */
@@ -74,11 +75,16 @@ function recordOf(thrown: unknown, walk: Walk, max: typeof OUTER | typeof INNER)
   // Messages of MusterError already name their causes.
   const isOurs = attempt(() => thrown instanceof MusterError) === true;
   const inner = isOurs ? [] : [...(cause === undefined ? [] : [cause]), ...errors];
-  const own = clean(ownMessage(thrown), max.message);
+  const said = ownMessage(thrown);
+  const streams = { stdout: propertyOf(thrown, 'stdout'), stderr: propertyOf(thrown, 'stderr') };
+  const ofCommand = attempt(() => withOutput(said, streams, max.message));
+  const own = clean(ofCommand ?? said, max.message);
+  // The output of a command would displace the frames.
+  const frames = typeof stack === 'string' && ofCommand ? stack.replace(said, () => said.split('\n', 1)[0]!) : stack;
   return {
     code,
     message: clean(withInner(own, inner), max.message),
-    ...(typeof stack === 'string' ? { stack: clean(stack, max.stack) } : {}),
+    ...(typeof frames === 'string' ? { stack: clean(frames, max.stack) } : {}),
     ...(isOurs || kind === code || kind === 'Error' || kind === 'THROWN' ? {} : { name: kind }),
     cause,
     ...(errors.length === 0 ? {} : { errors }),

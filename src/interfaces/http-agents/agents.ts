@@ -7,7 +7,7 @@ import type { Instance } from '../../app/instance.js';
 import type { HttpTask } from '../../app/manager/on-behalf/claimed-task.js';
 import { inBackground } from '../../base/async/service.js';
 import { InvalidInput } from '../../base/errors/errors.js';
-import type { RetryAdvice } from '../../base/errors/retry-advice.js';
+import type { BreakerCall, RetryAdvice } from '../../base/errors/retry-advice.js';
 import { agentOf, isHttpInstanceOf, OVER_HTTP } from '../../base/instances.js';
 import { agentName } from '../../base/names.js';
 import { validate } from '../../base/validation/validate.js';
@@ -376,8 +376,8 @@ export class HttpAgents {
   }
 
   /** Ends an attempt whose time limit the agent has enforced. Rejects with LEASE_LOST. */
-  async timeOut(attempt: AttemptRef, error: unknown): Promise<void> {
-    await this.#settle(attempt, { kind: 'timed_out', error: failedWith(error, { retryable: true }).error });
+  async timeOut(attempt: AttemptRef, error: unknown, breakerCall?: BreakerCall): Promise<void> {
+    await this.#settle(attempt, { kind: 'timed_out', error: failedWith(error, { retryable: true }).error, breakerCall });
   }
 
   /** Returns the task to its queue. The attempt does not count. Rejects with LEASE_LOST. */

@@ -49,6 +49,7 @@ export const FEATURES: readonly Feature[] = [
       require('./registry.js'),
       require('./http-agents.js'),
       require('./http-model-calls.js'),
+      require('./http-breakers.js'),
       require('./http-steps.js'),
       require('./http-graphs.js'),
       require('./http-messages.js'),

@@ -261,7 +261,7 @@ const results = takes(
           completion.extend({ end: z.literal('complete'), ...ofTask }),
           failure.extend({ end: z.literal('fail'), ...ofTask }),
           release.extend({ end: z.literal('release'), ...ofTask }),
-          fence.extend({ end: z.literal('timeout'), ...ofTask, error: failure.shape.error }),
+          fence.extend({ end: z.literal('timeout'), ...ofTask, ...failure.pick({ error: true, breaker_call: true }).shape }),
         ]),
       )
       .max(100),
@@ -294,7 +294,8 @@ const endAttempts = operation({
       const attempt = attemptOf({ agent_id, ...result });
       if (result.end === 'complete') return agents.complete(attempt, result.output);
       if (result.end === 'fail') return agents.fail(attempt, result.error, reportedAdvice(result));
-      return result.end === 'timeout' ? agents.timeOut(attempt, result.error) : agents.release(attempt);
+      if (result.end === 'timeout') return agents.timeOut(attempt, result.error, reportedAdvice(result).breakerCall);
+      return agents.release(attempt);
     };
     const refused = (await Promise.allSettled(results.map(end))).flatMap((outcome, index) => {
       if (outcome.status === 'fulfilled') return [];

@@ -96,6 +96,10 @@ class Attempt:
         """The tasks that its handler has submitted, through any client."""
         self.outage: list[MusterError] = []
         """See `awaited_outage`."""
+        self.breaker_calls: list[Callable[[], dict[str, Any]]] = []
+        """Describe its calls under breakers that are running, or that the end of the attempt has interrupted."""
+        self.failed_breakers: set[str] = set()
+        """The breakers of its failed and refused calls."""
         self._timer: asyncio.TimerHandle | None = None
 
     @functools.cached_property

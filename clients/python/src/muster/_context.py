@@ -12,11 +12,13 @@ from typing import Any
 
 from ._attempt import Attempt
 from ._blocking import Blocking, blocking, in_thread
+from ._breakers import BreakerCall
 from ._calls import RecordedCalls
 from ._client import AsyncClient, Client
 from ._durable import Durable, SyncDurable
 from ._json import present
 from ._model_calls import drain, graph_halt
+from ._options import Breaker
 from ._signature import Signature
 from ._step_code import running_step
 from ._steps import Steps, current_steps
@@ -187,6 +189,22 @@ class Context(TaskInfo, Durable):
                 await drain(self._attempt, others)
                 others = None
 
+    @asynccontextmanager
+    async def breaker(self, name: str, options: Breaker | None = None) -> AsyncIterator[None]:
+        """Runs a block that calls the service `name` under a circuit breaker that all agents share.
+
+        While the breaker is open, this raises CircuitOpen instead. Let that propagate, like the errors of an outage:
+        the task then waits without using an attempt.
+        """
+        call = BreakerCall(self._attempt, name, options)
+        await call.begin()
+        try:
+            yield
+        except BaseException as error:
+            await call.end(error)
+            raise
+        await call.end(None)
+
     async def artifact(
         self, name: str, content: bytes | str | os.PathLike[str], *, media_type: str | None = None
     ) -> dict[str, Any]:
@@ -238,6 +256,18 @@ class SyncContext(TaskInfo, SyncDurable, Blocking[Context]):
             yield SyncReservation(reservation, self._loop)
         finally:
             self._wait(reservation._release())
+
+    @contextmanager
+    def breaker(self, name: str, options: Breaker | None = None) -> Iterator[None]:
+        """See Context.breaker()."""
+        call = BreakerCall(self._attempt, name, options)
+        self._wait(call.begin())
+        try:
+            yield
+        except BaseException as error:
+            self._wait(call.end(error))
+            raise
+        self._wait(call.end(None))
 
 
 async def call_handler(signature: Signature, attempt: Attempt) -> Any:

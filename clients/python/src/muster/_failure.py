@@ -1,16 +1,27 @@
 """Describes an exception as the failure of an attempt."""
 
+import functools
+import os
 import re
 import traceback
 from collections.abc import Callable
 from typing import Any
 
+from ._command_output import with_output
 from ._json import present
 from ._options import code_of
 from ._provider_faults import FailedResponse, failed_response
 from ._transport import OWN_OUTAGES
-from .errors import MusterError, NonRetryable, RateLimited, RetryLater
+from .errors import CircuitOpen, MusterError, NonRetryable, RateLimited, RetryLater
 
+MORE_FIELDS = "_muster_fields"
+"""The attribute of an exception with further fields of the failure."""
+
+_PACKAGE = os.path.dirname(__file__) + os.sep
+# What httpx, requests, aiohttp, urllib3, the clients of models and `socket` raise if a server does not respond.
+_UNREACHABLE = re.compile(
+    r"(API|Client|New)?ConnectionError|NetworkError|RemoteProtocolError|TimeoutException|(Read|Connect)Timeout|gaierror"
+)
 _MAX_RETRY_AFTER = 86_400
 _MAX_CLASSES = 32
 _MAX_CAUSES = 10
@@ -30,7 +41,7 @@ def failure_of(error: Any) -> dict[str, Any]:
     chain = _chain_of(error)
     # The API defers the task if it sees such a code, and it does not see causes.
     own = next((each for each in chain if isinstance(each, MusterError)), error)
-    if own is not error and own.code in OWN_OUTAGES:
+    if own is not error and (own.code in OWN_OUTAGES or isinstance(own, CircuitOpen)):
         return failure_of(own)
     # A framework's copy of a response may lack its headers, so the exception that has the response comes first.
     by_evidence = sorted(chain, key=lambda each: vars(each).get("response") is None)
@@ -43,9 +54,10 @@ def failure_of(error: Any) -> dict[str, Any]:
     is_rate_limit = response is not None and response.meaning == "rate_limit"
     classes = [_cut(code_of(kind), 128) for kind in type(error).__mro__[:-1]]
     # The API does not see the cause, and would take the failure for a deliberate one.
-    if isinstance(error, NonRetryable) and any(map(_is_outage, chain[1:])):
+    if any(map(_is_unavailable, chain)) or (isinstance(error, NonRetryable) and any(map(_is_outage, chain[1:]))):
         classes.insert(1, "OUTAGE")
-    return present(
+    more: dict[str, Any] = next((vars(each)[MORE_FIELDS] for each in chain if MORE_FIELDS in vars(each)), {})
+    return more | present(
         error=error_record(error),
         classes=classes[:_MAX_CLASSES],
         retryable=error.retryable if isinstance(error, MusterError) else is_retryable,
@@ -59,6 +71,12 @@ def is_refusal(error: BaseException) -> bool:
     return any(map(_response_in, _chain_of(error)))
 
 
+def is_rejection(error: BaseException) -> bool:
+    """Whether a service has refused a call, and is therefore working."""
+    is_refused = is_refusal(error) or isinstance(error, NonRetryable | RateLimited)
+    return is_refused and not any(map(_is_unavailable, _chain_of(error)))
+
+
 def is_too_large(error: BaseException) -> bool:
     """Whether a server has rejected a request because of its size."""
     return any(response.meaning == "too_large" for response in filter(None, map(_response_in, _chain_of(error))))
@@ -68,6 +86,20 @@ def is_outage(error: BaseException) -> bool:
     """Whether the exception or one of its causes says that a service is unavailable, or limits its callers."""
     responses = filter(None, map(_response_in, chain := _chain_of(error)))
     return any(map(_is_outage, chain)) or any(response.meaning == "rate_limit" for response in responses)
+
+
+def _is_unavailable(error: Any) -> bool:
+    """Whether a service cannot be reached, has not responded in time, or has responded with a 5xx status."""
+    if isinstance(error, MusterError):
+        return False
+    if (response := _response_in(error)) is not None:
+        return response.meaning == "unavailable"
+    # urllib wraps the error of its socket.
+    if isinstance(error, TimeoutError) or isinstance(_read(lambda: error.reason), ConnectionError | TimeoutError):
+        return True
+    if any(_read(functools.partial(getattr, error, name)) in range(500, 600) for name in ("status", "status_code")):
+        return True
+    return any(_UNREACHABLE.fullmatch(kind.__name__) for kind in type(error).__mro__)
 
 
 def _is_outage(error: BaseException) -> bool:
@@ -112,10 +144,19 @@ def error_record(error: Any) -> dict[str, str]:
     name = type(error).__name__
     return {
         "code": _cut(code if isinstance(code, str) and code else name, 64),
-        "message": _cut(_without_key(_text_of(error) or name, error), 2000),
+        "message": _cut(_without_key(with_output(_text_of(error) or name, _chain_of(error)), error), 2000),
         # The innermost frames come last.
-        "stack": _cut(_without_key("".join(traceback.format_exception(error)), error)[::-1], 4000)[::-1],
+        "stack": _cut(_without_key(_traceback_of(error), error)[::-1], 4000)[::-1],
     }
+
+
+def _traceback_of(error: BaseException) -> str:
+    """Without Muster's own frames, unless an exception has no others."""
+    parts = [described := traceback.TracebackException.from_exception(error, compact=True)]
+    for part in parts:
+        part.stack[:] = [frame for frame in part.stack if not frame.filename.startswith(_PACKAGE)] or part.stack
+        parts += filter(None, (part.__cause__, part.__context__, *(part.exceptions or ())))
+    return "".join(described.format())
 
 
 def message_of(error: BaseException) -> str:

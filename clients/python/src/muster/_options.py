@@ -24,6 +24,8 @@ class Retry:
     never_retry: Sequence[str | type[BaseException]] = ()
     max_rate_limited: int | None = None
     """How many rate-limit responses cost no attempt."""
+    max_outage: Duration | None = None
+    """How long an outage of a service costs no attempts. By default, an hour."""
     pause_limit: str | None = None
     """The limit to pause after a rate-limit response."""
 
@@ -36,13 +38,14 @@ class Retry:
             retry_on=[code_of(error) for error in self.retry_on] or None,
             never_retry=[code_of(error) for error in self.never_retry] or None,
             max_rate_limited=self.max_rate_limited,
+            max_outage_ms=optional_ms(self.max_outage),
             pause_limit=self.pause_limit,
         )
 
 
 @dataclass(frozen=True, kw_only=True)
 class Breaker:
-    """Stops a capability for `open_for` once `percent` of at least `volume` attempts within `window` have failed.
+    """Stops a capability or calls for `open_for` once `percent` of at least `volume` in `window` have failed.
 
     The pause grows with each failed probe, up to `max_open_for`. The errors in `ignore` do not count as failures.
     """

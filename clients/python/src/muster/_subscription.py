@@ -58,7 +58,7 @@ class Subscription:
             raise ValueError("An ordered subscription handles one event at a time. Next: remove its concurrency.")
         self._order = {"ordered": True} if ordered else {}
         self._retry = (retry or Retry()).to_json()
-        if unused := {"retry_on", "max_rate_limited", "pause_limit"} & self._retry.keys():
+        if unused := {"retry_on", "max_rate_limited", "max_outage_ms", "pause_limit"} & self._retry.keys():
             raise ValueError(f"A subscription retries every error. Next: remove {', '.join(sorted(unused))}.")
         self.name = name
         self._handler = handler

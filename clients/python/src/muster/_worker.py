@@ -334,6 +334,8 @@ async def conclude(attempt: Attempt, handler: asyncio.Task[_End | None]) -> _End
         if isinstance(attempt.aborted.result(), TaskTimeout):
             if attempt.outage:
                 end = {"end": "fail", **failure_of(attempt.outage[0])}
+            elif end is not None and attempt.breaker_calls:
+                end = {**end, "breaker_call": attempt.breaker_calls[0]()}
             await _wait_for_handler(attempt, handler)
     else:
         end = handler.result()

@@ -80,6 +80,13 @@ class LockHeld(MusterError):
     retryable = True
 
 
+class CircuitOpen(MusterError):
+    """The breaker is open, so the call was not made. Let it propagate: the task waits without using an attempt."""
+
+    code = "CIRCUIT_OPEN"
+    retryable = True
+
+
 class TaskNotFound(MusterError):
     """No task has this id, or its retention period has passed."""
 

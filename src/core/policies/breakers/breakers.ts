@@ -61,13 +61,14 @@ export interface EndedCall {
   /** Set if it has failed. */
   readonly error: BreakerError | undefined;
   readonly ms: number;
-  /** The service has responded with a 4xx status. */
+  /** The service has refused it: with a 4xx status, a rate limit, or an error that is not retryable. */
   readonly isRejected: boolean;
   /** The attempt that has made it. */
   readonly caller: Pick<CallingContext, 'id' | 'attempt'> | undefined;
 }
 
-const isRejection = ({ status = 500, isUnavailable }: RetryAdvice): boolean => status < 500 && isUnavailable !== true;
+const isRejection = ({ status, retryable, rateLimited, isUnavailable }: RetryAdvice): boolean =>
+  isUnavailable !== true && (status !== undefined || !retryable || rateLimited === true);
 
 export class Breakers {
   readonly known: KnownBreakers;

@@ -9,7 +9,7 @@ import type { BreakerRules } from '../../../base/process/config.js';
 import { redactError } from '../../../base/telemetry/redact.js';
 import type { Clock } from '../../../base/time/clock.js';
 import { LastAttempts } from './last-attempts.js';
-import type { BreakerError } from './redis-store.js';
+import type { BreakerError, Success } from './redis-store.js';
 import { Repeats } from './repeats.js';
 import { TenantFailures } from './tenant-failures.js';
 
@@ -52,11 +52,9 @@ export interface Counted {
   /** The breaker opened in this process. */
   tripped: boolean;
   error: BreakerError | undefined;
-  /** The latest start and end of a successful call, on the monotonic clock. */
-  latest: { beganAt: number; endedAt: number } | undefined;
 }
 
-const nothing = (): Counted => ({ succeeded: 0, failed: 0, tripped: false, error: undefined, latest: undefined });
+const nothing = (): Counted => ({ succeeded: 0, failed: 0, tripped: false, error: undefined });
 
 export class Circuit {
   readonly deps: CircuitDeps;
@@ -70,6 +68,8 @@ export class Circuit {
   /** The failures since the latest success. A task that has failed before may have a bad input, and is left out. */
   #inARow = 0;
   readonly #failedTasks: Repeats;
+  /** The latest start and end of a success, on the monotonic clock. Unset if a task has begun to fail since. */
+  #success: { readonly beganAt: number; readonly endedAt: number } | undefined;
   /** The attempts whose failed calls count: one of each task per window. */
   readonly #countedTasks: Repeats;
   /** Set while opening to match the fleet's breaker, which must not be reported as a trip. */
@@ -90,6 +90,12 @@ export class Circuit {
 
   get isClosed(): boolean {
     return this.#opossum.closed;
+  }
+
+  /** The latest success, which may end an outage. */
+  get success(): Success | undefined {
+    const ago = (time: number): number => Math.round(this.deps.clock.monotonic() - time);
+    return this.#success && { beganAgo: ago(this.#success.beganAt), endedAgo: ago(this.#success.endedAt) };
   }
 
   /** Whether the window has too few results, and too many of the last attempts have failed. */
@@ -131,9 +137,11 @@ export class Circuit {
       this.#last.add(source.id, error !== undefined);
     }
     if (error === undefined) return this.#countSuccess(source?.ms ?? 0);
-    // The store could not tell that this success came first.
-    if (this.counted.latest?.endedAt === this.deps.clock.monotonic()) this.counted.latest = undefined;
-    if (source?.suggestsOutage === true && !this.#failedTasks.has(source.id, DAY_MS)) this.#inARow += 1;
+    if (source?.suggestsOutage === true && !this.#failedTasks.has(source.id, DAY_MS)) {
+      this.#inARow += 1;
+      const beganAt = this.deps.clock.monotonic() - source.ms;
+      if (this.#success !== undefined && this.#success.endedAt <= beganAt) this.#success = undefined;
+    }
     await this.#opossum.fire(() => Promise.reject(error)).catch(() => this.#judge());
   }
 
@@ -167,8 +175,7 @@ export class Circuit {
   /** Updates the window directly, without the promises of a call: successes are frequent. */
   #countSuccess(ms: number): void {
     const endedAt = this.deps.clock.monotonic();
-    const { counted } = this;
-    counted.latest = { beganAt: Math.max(endedAt - ms, counted.latest?.beganAt ?? -Infinity), endedAt };
+    this.#success = { beganAt: Math.max(endedAt - ms, this.#success?.beganAt ?? -Infinity), endedAt };
     this.#inARow = 0;
     this.#opossum.emit('fire', []);
     this.#opossum.emit('success', undefined, 0);
@@ -182,12 +189,11 @@ export class Circuit {
   }
 
   /** Restores the counts of a failed report, so that the next report includes them. */
-  giveBack({ succeeded, failed, tripped, error, latest }: Counted): void {
+  giveBack({ succeeded, failed, tripped, error }: Counted): void {
     this.counted.succeeded += succeeded;
     this.counted.failed += failed;
     this.counted.tripped ||= tripped && !this.isClosed;
     this.counted.error ??= error;
-    this.counted.latest ??= latest;
   }
 
   /** Adopts the fleet's state. Closing clears the window, or old failures would reopen it on the next failure. */

@@ -27,6 +27,18 @@ local function begin_outage(name, ms)
   redis.call('SET', KEY.breakerOutage(name), digits(now - ms) .. ' ' .. digits(now), 'PX', digits(OUTAGE_TTL_MS))
 end
 
+-- Covers the time that a failure takes to reach the store.
+local TOGETHER_MS = 50
+
+-- Ends the outage if a successful call began and ended no earlier than the call that showed it. An earlier call proves
+-- nothing, since a service that is shutting down still completes the calls that it has accepted.
+local function end_outage(name, began_ago, ended_ago)
+  local began, ended = string.match(redis.call('GET', KEY.breakerOutage(name)) or '', '^(%S+) (%S+)$')
+  if began and now - began_ago + TOGETHER_MS >= tonumber(began) and now - ended_ago >= tonumber(ended) then
+    redis.call('DEL', KEY.breakerOutage(name))
+  end
+end
+
 local function is_open(state) return state and state.state ~= 'closed' end
 
 -- How many agents a fleet-wide breaker concerns. For a release, it counts up to two.

@@ -23,16 +23,10 @@ export type BreakerLimits = Readonly<z.infer<typeof capabilityBreaker>>;
 
 /** The same options as stored in an agent's card, where a later version may add fields. */
 const { windowMs, volume, percent, openMs, maxOpenMs } = breakerLimits.shape;
+export const recordedLimits = { window_ms: windowMs, volume, percent, open_ms: openMs, max_open_ms: maxOpenMs };
 export const breakerRecord = z.union([
   z.literal(false),
-  z.looseObject({
-    window_ms: windowMs,
-    volume,
-    percent,
-    open_ms: openMs,
-    max_open_ms: maxOpenMs,
-    ignore: capabilityBreaker.shape.ignore,
-  }),
+  z.looseObject({ ...recordedLimits, ignore: capabilityBreaker.shape.ignore }),
 ]);
 export type BreakerRecord = Readonly<z.infer<typeof breakerRecord>>;
 

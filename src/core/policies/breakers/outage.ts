@@ -19,7 +19,7 @@ import { breakerResult } from './attempt-result.js';
 import { type AgentCapability, openOf } from './capability.js';
 import type { BreakerLimits } from './contract.js';
 import { isUnavailable } from './counted.js';
-import { fleetBreaker, inRelease, isFleetWide } from './rules.js';
+import { agentBreaker, fleetBreaker, inRelease, isFleetWide } from './rules.js';
 
 const FIRST_WAIT_MS = 1000;
 const MAX_WAIT_MS = 32_000;
@@ -73,7 +73,10 @@ export async function excuse(
   const breaker = call?.breaker ?? inRelease(fleetBreaker(of.capability), of.release);
   const { outage } = (await ports.tasks.find(attempt.id)) ?? {};
   const begins = showsOutage && outage?.breaker !== breaker;
-  const { isDown, now } = await ports.breakers.outage(breaker, begins ? (call?.ms ?? attempt.durationMs) : undefined);
+  // A success may have been reported before the store had learned of the failure beside it.
+  const success = breakers.find(call?.breaker ?? agentBreaker(of.capability, of.agent))?.success;
+  const evidence = begins ? { failedMs: call?.ms ?? attempt.durationMs } : { success };
+  const { isDown, now } = await ports.breakers.outage(breaker, evidence);
   const since = outage === undefined ? now : Date.parse(outage.since);
   if (now - since >= maxMs) return verdict;
 
@@ -96,7 +99,7 @@ export async function excuse(
  * therefore become ready together, and the most urgent one runs first. They are few, or their breaker would be open.
  */
 function untilNextRound(now: number, since: number, maxMs: number): number {
-  const doublings = Math.floor(Math.log2(Math.max(1, (now - since) / FIRST_WAIT_MS)));
+  const doublings = Math.ceil(Math.log2(Math.max(1, (now - since) / FIRST_WAIT_MS)));
   const roundMs = Math.min(maxMs, FIRST_WAIT_MS * 2 ** doublings);
   return roundMs - (now % roundMs);
 }

@@ -47,6 +47,12 @@ export interface BreakerState {
   readonly rules: BreakerRules;
 }
 
+/** The ms since a successful call began, and since it ended. */
+export interface Success {
+  readonly beganAgo: number;
+  readonly endedAgo: number;
+}
+
 /** The counts of a process since its last report. */
 export interface BreakerReport {
   readonly name: string;
@@ -64,8 +70,8 @@ export interface BreakerReport {
    * half of the volume, so one bad agent cannot block the others.
    */
   readonly reporter?: { readonly id: string; readonly failing: boolean; readonly outcomes: number };
-  /** The ms since the latest successful call began, and since it ended. It may end an outage. */
-  readonly success?: { readonly beganAgo: number; readonly endedAgo: number } | undefined;
+  /** The latest one, which may end an outage. */
+  readonly success?: Success | undefined;
   /** This breaker does not open while the named one is open. */
   readonly unless?: string;
   /** In [0, 1): the jitter of the time it stays open. */
@@ -154,9 +160,15 @@ export class BreakerStore {
     return answerOf(name, (await this.#run('probed', args)) as string[]);
   }
 
-  /** Whether the breaker's service is in an outage. With `failedMs`, a failed call of that duration begins one. */
-  async outage(name: string, failedMs?: number): Promise<{ readonly isDown: boolean; readonly now: number }> {
-    const args = [name, failedMs === undefined ? '' : Math.round(failedMs)];
+  /**
+   * Whether the breaker's service is in an outage. A failed call that took `failedMs` begins one. `success` may end it,
+   * and must not have preceded the latest failure in this process.
+   */
+  async outage(
+    name: string,
+    { failedMs, success }: { readonly failedMs?: number; readonly success?: Success | undefined },
+  ): Promise<{ readonly isDown: boolean; readonly now: number }> {
+    const args = [name, failedMs === undefined ? '' : Math.round(failedMs), success?.beganAgo ?? '', success?.endedAgo ?? ''];
     const [isDown, now] = (await this.#run('outage', args)) as [number, string];
     return { isDown: isDown === 1, now: Number(now) };
   }

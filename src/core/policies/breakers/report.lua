@@ -80,14 +80,6 @@ local function majority_fails(name, key, since, volume)
   return agents == 0 or failing * 2 > agents and (agents == 1 or calls >= volume)
 end
 
--- A service that is shutting down still completes the calls that it has accepted, so an earlier call proves nothing.
-local function end_outage(name, began_ago, ended_ago)
-  local began, ended = string.match(redis.call('GET', KEY.breakerOutage(name)) or '', '^(%S+) (%S+)$')
-  if began and now - began_ago >= tonumber(began) and now - ended_ago >= tonumber(ended) then
-    redis.call('DEL', KEY.breakerOutage(name))
-  end
-end
-
 local answers = {}
 for i = 3, #ARGV, 15 do
   local name, succeeded, failed, rules_json, by, trip, err = unpack(ARGV, i, i + 6)

@@ -117,9 +117,8 @@ export class BreakerReporter {
   }
 
   #reportsOf({ circuit, fleet }: ReportedCircuit, counted: Counted): [BreakerReport, own?: BreakerReport] {
-    const { succeeded, failed, tripped, error, latest } = counted;
-    const ago = (time: number): number => Math.round(this.#deps.clock.monotonic() - time);
-    const success = latest && { beganAgo: ago(latest.beganAt), endedAgo: ago(latest.endedAt) };
+    const { succeeded, failed, tripped, error } = counted;
+    const success = succeeded > 0 ? circuit.success : undefined;
     const common = {
       succeeded,
       failed,

@@ -5,6 +5,7 @@
 import type { RetryPolicy } from '../../../base/async/retry.js';
 import { reportAndWait, retryCall } from '../../../base/async/retry-call.js';
 import { reportFailure } from '../../../base/async/service.js';
+import { withOwnFramesFirst } from '../../../base/errors/own-frames.js';
 import { errorRecord, propertyOf } from '../../../base/errors/record.js';
 import { adviceWithSource, causesOf, type RetryAdvice } from '../../../base/errors/retry-advice.js';
 import { isStoreOutage } from '../../../base/errors/store-outage.js';
@@ -352,5 +353,6 @@ export const unstarted = (end: AttemptEnd): AttemptEnd =>
 /** Describes a failed attempt, with secrets redacted from the error. */
 export function failedWith(error: unknown, advice: RetryAdvice): Failed {
   const finalAdvice = propertyOf(error, FINAL_ADVICE) as string | undefined;
-  return { kind: 'failed', error: redactError(errorRecord(error)), ...advice, ...(finalAdvice && { finalAdvice }) };
+  const record = redactError(withOwnFramesFirst(errorRecord(error)));
+  return { kind: 'failed', error: record, ...advice, ...(finalAdvice && { finalAdvice }) };
 }

@@ -171,7 +171,7 @@ export async function settleForDeps(instance: CoreInstance): Promise<SettleForDe
   };
 }
 
-const reportedCall = (end: AttemptEnd) => (end.kind === 'failed' ? end.breakerCall : undefined);
+const reportedCall = (end: AttemptEnd) => ('error' in end ? end.breakerCall : undefined);
 
 async function judge(instance: CoreInstance, ...[attempt, holder, end]: Parameters<OnSettled>): Promise<void> {
   const { breakers, ports } = instance;

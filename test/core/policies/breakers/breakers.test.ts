@@ -291,7 +291,9 @@ it('counts a slow call as a failure', async () => {
   const ann = await process('ann-a');
   const circuit = ann.circuit('slow', { timeoutMs: 20, rules: { ...RULES, volume: 1 } });
   const never = () => new Promise<void>(() => undefined);
-  await expect(ann.run(circuit, never)).rejects.toMatchObject({ code: 'TIMED_OUT' });
+  const late = expect(ann.run(circuit, never)).rejects.toMatchObject({ code: 'TIMED_OUT' });
+  clock.advance(20);
+  await late;
   await expect(ann.run(circuit, up)).rejects.toMatchObject({ code: 'CIRCUIT_OPEN' });
 });
 

@@ -56,7 +56,7 @@ export type AttemptEnd =
   | { readonly kind: 'returned'; readonly output: string }
   /** `isUnstarted`: it was refused before its handler, so its limits get their tokens back. */
   | ({ readonly kind: 'failed'; readonly isUnstarted?: true } & Failure)
-  | { readonly kind: 'timed_out'; readonly error: ErrorRecord }
+  | { readonly kind: 'timed_out'; readonly error: ErrorRecord; readonly breakerCall?: RetryAdvice['breakerCall'] }
   /** The handler started a long wait; see the verdict 'suspend'. */
   | (Wait & {
       readonly kind: 'suspended';

@@ -1,6 +1,7 @@
 // The fingerprint of a failure: its reason, its error code, its message without the parts that vary between tasks,
-// the codes and names in that message, and the top stack frames.
+// the codes, names and quoted reasons in that message, what a failed command has reported, and the top stack frames.
 // This file builds the string, and letter.ts hashes it.
+import { OUTPUT_HEADING } from '../../../../base/errors/command-output.js';
 import type { ErrorRecord } from '../../../../base/errors/record.js';
 
 /** Number of significant characters of the message. */
@@ -94,6 +95,42 @@ function distinctionsIn(message: string): string[] {
   return [...new Set(found)].filter((part) => !(part.includes('_') && kept.includes(part))).sort();
 }
 
+const IN_QUOTES = String.raw`(?:\\?"([^"\n]*?)\\?"|'([^'\n]*)'|“([^”\n]*)”)`;
+/** A quoted string is usually a name or an input, which varies. In these places it is the reason for the failure. */
+const REASONS: readonly RegExp[] = [
+  // A field of a JSON body, or of a dictionary in Python.
+  new RegExp(
+    String.raw`\b(?:errors?|(?:error_?)?(?:message|description|code)s?|msg|reason|detail|status)\\?["']?: ?\[? ?${IN_QUOTES}`,
+    'gi',
+  ),
+  new RegExp(String.raw`\b(?:said|says|replied|responded|answered|reported|because|reason)(?: with)?:? ${IN_QUOTES}`, 'gi'),
+  // After these words, a single word may be a name.
+  new RegExp(
+    String.raw`\b(?:failed|returned|rejected|refused|declined|error|message)(?: with|:) (?=.\S+ [a-z])${IN_QUOTES}`,
+    'g',
+  ),
+];
+
+function reasonsIn(message: string): string[] {
+  const text = significant(message).slice(0, 1000);
+  const found = REASONS.flatMap((pattern) => Array.from(text.matchAll(pattern), (match) => match.slice(1).join('')));
+  const known = distinctionsIn(message);
+  return [...new Set(found.filter((reason) => !known.includes(reason)).map(normalizeMessage))].sort();
+}
+
+const REPORTS_FAILURE = /error|fail|assert|exception|fatal|panic|denied|not ok|not found|[✖✗✕]/i;
+
+/** The lines of a command's stream that report a failure, or else its last line. The others show progress. */
+function reportsIn(stream: string): string[] {
+  const lines = stream.split('\n');
+  const reports = lines.filter((line) => REPORTS_FAILURE.test(line));
+  return (reports.length > 0 ? reports : lines.slice(-1)).flatMap(describe);
+}
+
+function describe(message: string): string[] {
+  return [normalizeMessage(message), ...distinctionsIn(message), ...reasonsIn(message)];
+}
+
 /** The innermost functions of a JavaScript or Python stack, without files and lines. */
 export function innermost(stack: string | undefined): readonly string[] {
   if (stack === undefined) return [];
@@ -115,6 +152,7 @@ export type Failure = Pick<ErrorRecord, 'code' | 'message' | 'stack'>;
 
 /** Returns the same string for failures of the same kind. */
 export function fingerprintText(reason: string, error: Failure): string {
-  const { code, message, stack } = error;
-  return [reason, code, normalizeMessage(message), ...distinctionsIn(message), ...innermost(stack)].join('\n');
+  const [message, ...streams] = error.message.split(OUTPUT_HEADING);
+  const reports = new Set(streams.flatMap(reportsIn));
+  return [reason, error.code, ...describe(message!), ...reports, ...innermost(error.stack)].join('\n');
 }
