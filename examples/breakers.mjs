@@ -1,34 +1,28 @@
 // During a bank outage the breaker opens. Tasks wait for it, and complete after the outage.
 import { agent, capability, connect } from 'muster';
 
-let calls = 0;
 let down = true;
 const bank = async (card) => {
-  calls += 1;
   if (down) throw Object.assign(new Error('connection refused'), { code: 'ECONNREFUSED' });
   return `charged ${card}`;
 };
 
-const charge = capability('charge', { retry: { base_ms: 10 } });
-const charging = charge.handle(({ card }, context) =>
-  context.breaker('bank', () => bank(card), { volume: 5, openMs: 2000, timeoutMs: 2000 }),
-);
+const charge = capability('charge');
+const charging = charge.handle(({ card }, context) => context.breaker('bank', () => bank(card)));
 
 const client = await connect();
-const cashier = await agent('cashier', charging, { concurrency: 1 }).start(client);
-let onOpened;
-const opened = new Promise((resolve) => {
-  onOpened = resolve;
-});
-await client.subscribe('breaker.opened', onOpened);
+const cashier = await agent('cashier', charging).start(client);
+const opened = Promise.withResolvers();
+await client.subscribe('breaker.opened', opened.resolve);
 const cards = Array.from({ length: 20 }, (_, n) => `card-${n + 1}`);
 const tasks = await Promise.all(cards.map((card) => client.submit(charge, { card })));
 
-await opened;
-console.log(`${calls} calls failed, then the breaker opened`);
+await opened.promise;
+console.log('the breaker opened');
 down = false;
-const outcomes = await Promise.all(tasks.map((task) => client.outcome(task)));
-console.log(`${outcomes.filter(({ status }) => status === 'completed').length} of ${outcomes.length} tasks completed`);
-console.log(`${calls} calls in total`);
+const results = await Promise.all(tasks.map((task) => client.result(task)));
+console.log(`${results.length} tasks completed`);
+const stored = await Promise.all(tasks.map((task) => client.task(task.id)));
+console.log(`${stored.filter((task) => task.failed_attempts > 0).length} of them lost an attempt`);
 await cashier.stop();
 await client.close();

@@ -17,7 +17,7 @@ export interface RetryAdvice {
   readonly isImposed?: true | undefined;
   /** Only the used-up retries of a step rule out the retry, so the task may still wait for the end of an outage. */
   readonly isExhausted?: true | undefined;
-  /** The status of a response says that its service is unavailable. */
+  /** Without `status`: the error still says that its service is unavailable. */
   readonly isUnavailable?: true | undefined;
   /** As an HTTP agent has reported it. */
   readonly breakerCall?: BreakerCall | undefined;
@@ -64,6 +64,7 @@ export function adviceOf(thrown: unknown, nowMs: number): RetryAdvice {
   const first = <T>(name: string, fits: (value: unknown) => value is T): T | undefined =>
     chain.map((error) => propertyOf(error, name)).find(fits);
   const rateLimited = first('rateLimited', isBoolean);
+  const isUnavailable = response === undefined ? chain.some(hasServerStatus) : response.meaning === 'unavailable';
   return {
     retryable: statedRetryable(chain) ?? response?.retryable ?? true,
     retryAfterMs: first('retryAfterMs', isDelay) ?? response?.retryAfterMs,
@@ -72,7 +73,7 @@ export function adviceOf(thrown: unknown, nowMs: number): RetryAdvice {
     pauseLimit: first('pauseLimit', isString),
     status: response?.status,
     classes: first(ERROR_CLASSES, Array.isArray),
-    isUnavailable: (response ? response.meaning === 'unavailable' : chain.some(hasServerStatus)) || undefined,
+    isUnavailable: (response?.status === undefined && isUnavailable) || undefined,
     breakerCall: first('breakerCall', isBreakerCall),
   };
 }

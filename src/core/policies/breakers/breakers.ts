@@ -5,13 +5,13 @@
 import { reportFailure } from '../../../base/async/service.js';
 import { unlessLate, within } from '../../../base/async/within.js';
 import { TimedOut } from '../../../base/errors/errors.js';
-import { adviceOf, type RetryAdvice } from '../../../base/errors/retry-advice.js';
+import { adviceOf } from '../../../base/errors/retry-advice.js';
 import type { BreakerRules } from '../../../base/process/config.js';
 import type { Cancel, Clock, Random } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
 import type { AttemptCalls, CallingContext } from './attempt-calls.js';
 import { briefError, Circuit, type CircuitDeps } from './circuit.js';
-import { concernsCaller } from './counted.js';
+import { concernsCaller, isRejection } from './counted.js';
 import { HeldFailures } from './held-failures.js';
 import { KnownBreakers } from './known.js';
 import { LatestFailures } from './latest-failures.js';
@@ -66,9 +66,6 @@ export interface EndedCall {
   /** The attempt that has made it. */
   readonly caller: Pick<CallingContext, 'id' | 'attempt'> | undefined;
 }
-
-const isRejection = ({ status, retryable, rateLimited, isUnavailable }: RetryAdvice): boolean =>
-  isUnavailable !== true && (status !== undefined || !retryable || rateLimited === true);
 
 export class Breakers {
   readonly known: KnownBreakers;
@@ -183,7 +180,7 @@ export class Breakers {
       onEnded?.(result, ms);
       const error = result === 'failed' ? briefError(thrown) : undefined;
       if (probe !== undefined) return probe.end(result, error);
-      const isRejected = error !== undefined && isRejection(adviceOf(thrown, clock.now()));
+      const isRejected = error !== undefined && isRejection(error, adviceOf(thrown, clock.now()));
       return this.countCall(circuit, { result, error, ms, isRejected, caller: calls?.context });
     };
     let value: T;

@@ -70,6 +70,12 @@ function isNamed(names: RegExp, error: ErrorRecord, { status, classes = [] }: Pa
 export const isUnavailable = (error: ErrorRecord, advice: Partial<RetryAdvice> = {}): boolean =>
   advice.isUnavailable === true || isNamed(UNAVAILABLE_NAME, error, advice);
 
+/** Whether a service has refused a call, and is therefore working. */
+export function isRejection(error: ErrorRecord, advice: RetryAdvice): boolean {
+  const isRefused = advice.status !== undefined || !advice.retryable || advice.rateLimited === true;
+  return isRefused && !isUnavailable(error, advice);
+}
+
 /** Whether an error or one of its causes concerns every task, even if the handler has declared it permanent. */
 export function showsOutage(error: ErrorRecord, advice: Partial<RetryAdvice> = {}): boolean {
   const concernsAll = ({ code, message }: ErrorRecord): boolean =>

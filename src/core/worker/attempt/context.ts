@@ -224,8 +224,8 @@ export interface Context {
   recentOutcomes(this: void, options?: OutcomeOptions): Promise<readonly RecentOutcome[]>;
   /**
    * Calls an external service through a circuit breaker that all agents share. `name` identifies the service. While the
-   * breaker is open, this rejects with CIRCUIT_OPEN without making the call. Let that error propagate: the task is then
-   * deferred until the breaker allows a probe, without using up an attempt.
+   * breaker is open, this rejects with CIRCUIT_OPEN without making the call. Let that error and those of an outage
+   * propagate: the task then waits for the service without using up an attempt.
    */
   breaker<T>(this: void, name: string, call: () => T | Promise<T>, options?: BreakerOptions): Promise<T>;
   /**
