@@ -81,6 +81,7 @@ describeWithPostgres('the pages on Python', () => {
   it('have fragments and tests that pass', async () => {
     const examples = {
       middleware: example('guides/application', '@agent.middleware'),
+      breaker: example('guides/breakers', 'with context.breaker'),
       submit: example('guides/database', 'pool.connection()'),
       order: example('guides/database', '@agent.workflow'),
       sqlalchemy: example('guides/database', '# SQLAlchemy'),
@@ -97,7 +98,7 @@ describeWithPostgres('the pages on Python', () => {
       MUSTER_PREFIX: app.w.prefix,
       MUSTER_PROGRAM: join(ROOT, 'bin/muster.cjs'),
     };
-    expect(await runPython(PYTEST, { cwd, api: http.api.url, env })).toMatch(/^9 passed/m);
+    expect(await runPython(PYTEST, { cwd, api: http.api.url, env })).toMatch(/^10 passed/m);
   });
 });
 

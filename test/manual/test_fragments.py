@@ -10,6 +10,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+from unittest.mock import Mock
 
 import httpx
 import psycopg
@@ -71,6 +72,16 @@ def test_the_middleware_reports_a_failure_to_sentry(client):
     with agent, pytest.raises(TaskFailed):
         client.call("fail", {})
     assert [event["tags"] for event in events] == [{"kind": "task", "name": "fail"}]
+
+
+def test_a_call_under_a_breaker_outlasts_a_failed_connection(client):
+    bank = Mock(**{"charge.side_effect": [ConnectionError("refused"), "paid"]})
+    agent = Agent("cashier")
+    run("breaker", agent=agent, bank=bank, SyncContext=muster.SyncContext)
+    with agent:
+        task = client.submit("charge", {"card": "visa"})
+        assert client.result(task) == "paid"
+    assert client.task(task)["outage"]["breaker"] == "bank"
 
 
 def test_a_transaction_inserts_a_row_and_starts_its_task(client, pool):

@@ -34,7 +34,7 @@ def bank(muster_world: World) -> Bank:
 
     @agent.capability
     def in_thread(card: str, context: SyncContext) -> str:
-        with context.breaker("bank", Breaker(ignore=[KeyError])):
+        with context.breaker("bank", Breaker(open_for=5)):
             return bank.charge(card)
 
     @agent.capability
@@ -80,17 +80,17 @@ def test_a_bad_input_dies_beside_a_healthy_service(muster_world: World, bank: Ba
     client, bank.is_down = muster_world.client, False
     bad = client.submit(name, {"card": "bad"})
     muster_world.advance(5)
-    assert client.task(bad).status == "retrying"
+    assert client.task(bad)["status"] == "retrying"
     assert muster_world.result(client.submit(name, {"card": "good"})) == "good"
     muster_world.advance(MINUTE)
-    assert client.task(bad).status == "dead"
+    assert client.task(bad)["status"] == "dead"
 
 
 def test_rejected_calls_open_nothing(muster_world: World, bank: Bank) -> None:
     client, bank.is_down = muster_world.client, False
     tasks = [client.submit("in_thread", {"card": "unknown"}) for _ in range(6)]
     muster_world.advance(10)
-    assert {client.task(task).status for task in tasks} == {"dead"}
+    assert {client.task(task)["status"] for task in tasks} == {"dead"}
 
 
 def test_a_call_that_hangs_until_the_time_limit_costs_no_attempt(muster_world: World) -> None:

@@ -2,7 +2,7 @@
 // their holders would have renewed during a skip.
 
 import { PRIORITY_CLASSES } from '../../base/priority.js';
-import { isFleetWide } from '../../core/policies/breakers/rules.js';
+import { isGate } from '../../core/policies/breakers/rules.js';
 import { TICKET } from '../../core/policies/locks/keys.js';
 import { DEFERRED_MS } from '../../core/queue/deliver/rules/outbox.js';
 import type { StoredData } from './stored-data.js';
@@ -23,8 +23,10 @@ export function nextStoredDeadline(data: StoredData, renewed: readonly string[] 
     consider(data.scoreAfter(index, now));
   for (const { member, score } of data.entries(keys.lockEnds)) if (!renewed.includes(member)) consider(score);
   // For the following, the indexes hold the times of routine checks too.
-  for (const name of data.members(keys.openBreakers).filter(isFleetWide))
+  for (const name of data.members(keys.openBreakers).filter(isGate))
     consider((JSON.parse(data.hash(keys.breakers)[name]!) as { tryAt?: number }).tryAt);
+  // A gate that releases its tasks in steps.
+  for (const { member, score } of data.entries(keys.gates)) if (`>${member}` in data.hash(keys.probes)) consider(score);
   for (const { member } of data.entries(keys.suspended)) consider(data.task(member).resumes_at);
   for (const id of data.votesIn(keys.openVotes)) consider(Number(data.server.execute(['ZSCORE', keys.voteTimes, id])));
   return next;
