@@ -13,7 +13,15 @@ from muster._options import task_body
 from muster.testing import World
 
 RETRY = Retry(
-    max_attempts=2, base=1, factor=2, cap=9, retry_on=["A"], never_retry=["B"], max_rate_limited=3, max_outage=60, pause_limit="model"
+    max_attempts=2,
+    base=1,
+    factor=2,
+    cap=9,
+    retry_on=["A"],
+    never_retry=["B"],
+    max_rate_limited=3,
+    max_outage=60,
+    pause_limit="model",
 )
 
 OMITTED_FOR_TASKS = {

@@ -377,7 +377,11 @@ export class HttpAgents {
 
   /** Ends an attempt whose time limit the agent has enforced. Rejects with LEASE_LOST. */
   async timeOut(attempt: AttemptRef, error: unknown, breakerCall?: BreakerCall): Promise<void> {
-    await this.#settle(attempt, { kind: 'timed_out', error: failedWith(error, { retryable: true }).error, breakerCall });
+    await this.#settle(attempt, {
+      kind: 'timed_out',
+      error: failedWith(error, { retryable: true }).error,
+      breakerCall,
+    });
   }
 
   /** Returns the task to its queue. The attempt does not count. Rejects with LEASE_LOST. */

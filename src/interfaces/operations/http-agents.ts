@@ -261,7 +261,11 @@ const results = takes(
           completion.extend({ end: z.literal('complete'), ...ofTask }),
           failure.extend({ end: z.literal('fail'), ...ofTask }),
           release.extend({ end: z.literal('release'), ...ofTask }),
-          fence.extend({ end: z.literal('timeout'), ...ofTask, ...failure.pick({ error: true, breaker_call: true }).shape }),
+          fence.extend({
+            end: z.literal('timeout'),
+            ...ofTask,
+            ...failure.pick({ error: true, breaker_call: true }).shape,
+          }),
         ]),
       )
       .max(100),

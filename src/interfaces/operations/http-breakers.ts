@@ -32,7 +32,10 @@ const ended = z.strictObject({
     description: 'released: the call was cancelled, and says nothing about the service.',
   }),
   error: reportedError.optional().meta({ description: 'The error of a failed call.' }),
-  is_rejected: z.boolean().default(false).meta({ description: 'The service has refused the call, for example with a 4xx status.' }),
+  is_rejected: z
+    .boolean()
+    .default(false)
+    .meta({ description: 'The service has refused the call, for example with a 4xx status.' }),
   seconds: z.number().min(0).max(604_800).default(0).meta({ description: 'How long the call took.' }),
   probe: z.string().max(300).optional().meta({ description: 'From the admission.' }),
   task: z

@@ -30,7 +30,8 @@ export function breakerResult(
 /** `call`: the call under a breaker with which the attempt has failed. Its own breaker opens for that outage. */
 export function sourceOf(id: string, ms: number, end: AttemptEnd | 'abandoned', call: BreakerCall | undefined): Source {
   const hasFailed = end !== 'abandoned' && 'error' in end;
-  const suggestsOutage = hasFailed && (end.kind === 'timed_out' || (call === undefined && isUnavailable(end.error, end)));
+  const suggestsOutage =
+    hasFailed && (end.kind === 'timed_out' || (call === undefined && isUnavailable(end.error, end)));
   return { id, ms, suggestsOutage };
 }
 

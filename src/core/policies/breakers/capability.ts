@@ -113,7 +113,10 @@ function countNow(
   // An agent that works for nobody is probably broken. Under a tenant's breaker it would continue to take tasks, only
   // to defer them.
   const substitute = () => (breakers.find(own)?.hasSuccessBesides(tenant) === true ? undefined : own);
-  void create(ofTenant, { name: inRelease(tenantBreaker(capability, tenant), release), substitute }).count(error, source);
+  void create(ofTenant, { name: inRelease(tenantBreaker(capability, tenant), release), substitute }).count(
+    error,
+    source,
+  );
 }
 
 /** Overrides the configured defaults with the given limits. */

@@ -11,7 +11,13 @@
 import { advisedMs, DEFAULT_MAX_OUTAGE_MS } from '../../../base/async/retry.js';
 import type { BreakerCall } from '../../../base/errors/retry-advice.js';
 import type { CoreInstance } from '../../instance.js';
-import { type AttemptEnd, type Failure, OUTAGE_WAIT, policyOf, shouldRetry } from '../../queue/attempt/rules/verdict.js';
+import {
+  type AttemptEnd,
+  type Failure,
+  OUTAGE_WAIT,
+  policyOf,
+  shouldRetry,
+} from '../../queue/attempt/rules/verdict.js';
 import type { EndedAttempt } from '../../queue/attempt/settle.js';
 import type { Verdict } from '../../queue/attempt/store.js';
 import { isCompensation } from '../../queue/task/rules/of-workflow.js';

@@ -168,7 +168,12 @@ export class BreakerStore {
     name: string,
     { failedMs, success }: { readonly failedMs?: number; readonly success?: Success | undefined },
   ): Promise<{ readonly isDown: boolean; readonly now: number }> {
-    const args = [name, failedMs === undefined ? '' : Math.round(failedMs), success?.beganAgo ?? '', success?.endedAgo ?? ''];
+    const args = [
+      name,
+      failedMs === undefined ? '' : Math.round(failedMs),
+      success?.beganAgo ?? '',
+      success?.endedAgo ?? '',
+    ];
     const [isDown, now] = (await this.#run('outage', args)) as [number, string];
     return { isDown: isDown === 1, now: Number(now) };
   }

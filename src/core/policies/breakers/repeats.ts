@@ -19,7 +19,8 @@ export class Repeats {
   has(what: string, windowMs: number, attempt?: number): boolean {
     const now = this.#clock.monotonic();
     const earlier = this.#failed.get(what);
-    if (earlier !== undefined && now - earlier.at < windowMs) return attempt === undefined || attempt !== earlier.attempt;
+    if (earlier !== undefined && now - earlier.at < windowMs)
+      return attempt === undefined || attempt !== earlier.attempt;
     this.#failed.delete(what);
     this.#failed.set(what, { at: now, attempt });
     if (this.#failed.size > MAX_ENTRIES) this.#failed.delete(this.#failed.keys().next().value!);

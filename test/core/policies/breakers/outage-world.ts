@@ -1,5 +1,5 @@
 // A service with outages, and a fleet with default options that calls it, on virtual time.
-import { type Context, agent, capability } from 'muster';
+import { agent, type Context, capability } from 'muster';
 import { ManualWorld } from 'muster/testing';
 
 export const MINUTE = 60_000;

@@ -117,7 +117,10 @@ describe('with the SDK', () => {
     const id = await fleet.submit({ n: 0 });
     await fleet.world.advance(10 * MINUTE);
     expect(await task(id)).toMatchObject({ attempt: 1, waits_for_breaker: 'forge' });
-    expect(await explain(storeReader(instance), id)).toMatchObject({ reason: 'breaker_open', facts: { breaker: 'forge' } });
+    expect(await explain(storeReader(instance), id)).toMatchObject({
+      reason: 'breaker_open',
+      facts: { breaker: 'forge' },
+    });
     await instance.ports.breakers.close('forge', order);
     expect(await fleet.ends([id], 1000)).toEqual({ completed: 1 });
   });
@@ -155,7 +158,9 @@ describe('with the SDK', () => {
     const hang = ({ signal }: { signal: AbortSignal }) =>
       fleet.now > MINUTE ? undefined : new Promise((__, reject) => signal.addEventListener('abort', reject));
     await fleet.join(
-      capability('open-pr', ofCapability).handle((__, context) => context.breaker('forge', () => hang(context), ofBreaker)),
+      capability('open-pr', ofCapability).handle((__, context) =>
+        context.breaker('forge', () => hang(context), ofBreaker),
+      ),
     );
     expect(await fleet.ends([await fleet.submit({ n: 0 })])).toEqual({ completed: 1 });
   });
@@ -199,9 +204,13 @@ it.each(KINDS)('an agent %s loses no attempt until another task succeeds', async
   const agents = await Fleet.open();
   const ann = await agents.start(kind);
   const { id } = await agents.until(agents.client.submit(CAPABILITY));
-  const fail = async () => agents.until((await agents.until(ann.next())).fail({ code: 'ECONNREFUSED', message: 'down' }));
+  const fail = async () =>
+    agents.until((await agents.until(ann.next())).fail({ code: 'ECONNREFUSED', message: 'down' }));
   for (let n = 0; n < 5; n++) await fail();
-  expect(await agents.client.task(id)).toMatchObject({ failed_attempts: 0, outage: { breaker: `capability:${CAPABILITY}` } });
+  expect(await agents.client.task(id)).toMatchObject({
+    failed_attempts: 0,
+    outage: { breaker: `capability:${CAPABILITY}` },
+  });
 
   const retried = await agents.until(ann.next());
   await agents.until(agents.client.submit(CAPABILITY));

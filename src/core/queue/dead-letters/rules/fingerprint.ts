@@ -103,7 +103,10 @@ const REASONS: readonly RegExp[] = [
     String.raw`\b(?:errors?|(?:error_?)?(?:message|description|code)s?|msg|reason|detail|status)\\?["']?: ?\[? ?${IN_QUOTES}`,
     'gi',
   ),
-  new RegExp(String.raw`\b(?:said|says|replied|responded|answered|reported|because|reason)(?: with)?:? ${IN_QUOTES}`, 'gi'),
+  new RegExp(
+    String.raw`\b(?:said|says|replied|responded|answered|reported|because|reason)(?: with)?:? ${IN_QUOTES}`,
+    'gi',
+  ),
   // After these words, a single word may be a name.
   new RegExp(
     String.raw`\b(?:failed|returned|rejected|refused|declined|error|message)(?: with|:) (?=.\S+ [a-z])${IN_QUOTES}`,

@@ -161,10 +161,9 @@ function breakerOpen(snapshot: QueueSnapshot): Cause | undefined {
   const { breaker, task, nowMs } = snapshot;
   if (breaker === undefined) return undefined;
   const { tenant, release, service } = breaker;
-  const name = service ?? inRelease(
-    tenant === undefined ? fleetBreaker(task.capability) : tenantBreaker(task.capability, tenant),
-    release,
-  );
+  const name =
+    service ??
+    inRelease(tenant === undefined ? fleetBreaker(task.capability) : tenantBreaker(task.capability, tenant), release);
   const inMs = triedIn(breaker, nowMs);
   const why =
     breaker.reason !== undefined

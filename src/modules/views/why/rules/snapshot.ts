@@ -70,7 +70,11 @@ export interface WhySnapshot {
   /** The known details of the pause. */
   readonly pause?: Pause;
   /** The capability's circuit breaker, or that of `tenant` or `service`, unless it is closed. Times are the store's. */
-  readonly breaker?: BreakerState & { readonly tenant?: string | undefined; readonly release?: string | undefined; readonly service?: string };
+  readonly breaker?: BreakerState & {
+    readonly tenant?: string | undefined;
+    readonly release?: string | undefined;
+    readonly service?: string;
+  };
   /** Ready tasks of the same capability that are ahead, for P0 to P3. `atLeast`: not all tasks were read. */
   readonly ahead: { readonly byClass: readonly [number, number, number, number]; readonly atLeast: boolean };
   readonly queue?: QueuePosition;
