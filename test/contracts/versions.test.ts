@@ -53,6 +53,7 @@ const retry = {
   retry_on: ['A'],
   never_retry: ['B'],
   max_rate_limited: 9,
+  max_outage_ms: 60_000,
   pause_limit: 'model',
 };
 const untrusted = { source: 'webhook:pr', read_by: 'browse', via: ['triage'], omitted: 1 };

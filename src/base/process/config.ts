@@ -258,7 +258,7 @@ export const settings = z.object({
       'drain: on SIGTERM or Ctrl-C, a program with agents finishes its running tasks and exits. off: the program handles signals itself.',
   }),
   MUSTER_MAX_HOPS: number(32, 1, 1000).meta({
-    description: 'Maximum depth of tasks that submit tasks. Guards against infinite loops.',
+    description: 'Maximum number of unfinished tasks above a new task. Guards against infinite recursion.',
   }),
   MUSTER_MAX_DESCENDANTS: number(100_000, 1, 1_000_000_000).meta({
     description:
@@ -285,7 +285,7 @@ export const settings = z.object({
   }),
   MUSTER_ASSIGN: z.enum(['on', 'off']).default('on').meta({
     description:
-      'on: a new task, or the successor of a finished one, may go directly to an agent with a free slot. off: this agent takes every ordinary task from its priority queue, and its peers are assigned no tasks of its capabilities. Set it on all agents.',
+      'on: a task may go directly to an agent with a free slot. off: this agent takes every ordinary task from its priority queue, and its peers are assigned no tasks of its capabilities. Set it on all agents.',
   }),
   MUSTER_CLOUDEVENTS: z
     .enum(['off', 'binary'])

@@ -5,7 +5,7 @@ import contextvars
 import functools
 import os
 import threading
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, asynccontextmanager, contextmanager
 from typing import Any, Protocol
 
@@ -59,12 +59,17 @@ class Attempt:
     """Whether a check is following the code, so that no step may run."""
     open_locks = 0
     """How many blocks under a lock the code is in."""
+    running_effects = 0
+    """How many functions of once() are running."""
     timeout: float | None = None
     """The time limit with which the attempt has begun."""
     cache: Cache | None = None
     """Set if the code of a workflow may stay in memory through a suspension."""
+    reside: Callable[[Attempt, asyncio.Event], Awaitable[None]] | None = None
+    """Keeps a plain handler waiting while its task is suspended. See _residents.py."""
+    may_be_resident = False
+    """Whether the API may have suspended the task for that."""
     spans: SpanSeries | None = None
-    """Set for a workflow."""
     cache_offers = 0
     """Increases whenever the task may have been suspended or resumed with its code in memory."""
 
@@ -73,6 +78,7 @@ class Attempt:
         self.task = task
         """The task, as the claim returned it."""
         self.id: str = task["id"]
+        self.is_rerun_without_failure: bool = task.get("is_resumed", False)
         self.token: int = task["token"]
         self.untrusted: Mark | None = task.get("untrusted")
         self.instance = session.instance
@@ -124,6 +130,11 @@ class Attempt:
         """Whether the task began at defaults 0.2 of releases up to 0.6.0, whose rules have shaped its records."""
         return self.requester is None and self.task.get("defaults") is None
 
+    @property
+    def is_exclusive(self) -> bool:
+        """Whether another task, or another run of an effect, must not start beside its code."""
+        return "grace_seconds" in self.task or self.open_locks + self.running_effects > 0
+
     def abort(self, reason: BaseException) -> None:
         """Ends the attempt and cancels its handler. The first reason counts."""
         if not self.aborted.done():
@@ -136,9 +147,19 @@ class Attempt:
 
     def lose(self) -> None:
         """Aborts an attempt that the API has already ended. May be called from any thread."""
-        reason = LeaseLost(f"Task '{self.id}' was cancelled, timed out, or belongs to another attempt.")
-        self.loop.call_soon_threadsafe(self.abort, reason)
+        self.loop.call_soon_threadsafe(self.abort, self.lost())
         self.stopped.set()
+
+    def lost(self) -> LeaseLost:
+        return LeaseLost(f"Task '{self.id}' was cancelled, timed out, or belongs to another attempt.")
+
+    def resumed(self, number: int) -> None:
+        """The code has stayed in memory through a suspension, and continues in this attempt."""
+        self.task = {**self.task, "attempt": number}
+        if self.spans is not None:
+            self.spans.next(number)
+        if self.timeout is not None:
+            self.limit(self.timeout)
 
     def check(self) -> None:
         """Raises the reason if the attempt was aborted."""
@@ -156,7 +177,7 @@ class Attempt:
     def limit(self, seconds: float) -> None:
         """Aborts the attempt after this time."""
         self.clear_limit()
-        self._late = TaskTimeout(f"Task '{self.id}' exceeded its time limit of {seconds:g} s.")
+        self._late = TaskTimeout(f"Task '{self.id}' exceeded its time limit of {seconds:g} s. It may still be running.")
         self._timer = self.loop.call_later(seconds, self.abort, self._late)
 
     @contextmanager

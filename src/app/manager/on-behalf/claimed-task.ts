@@ -15,6 +15,7 @@ import { withInputLoaded } from '../../../core/queue/task/large-input.js';
 import { levelOfTask } from '../../../core/queue/task/rules/level.js';
 import type { Untrusted } from '../../../core/queue/task/untrusted/contract.js';
 import { heldAttempt, settleFor, settleForDeps } from '../../../core/tasks/on-behalf/settle.js';
+import { hasEverFailed } from '../../../core/worker/attempt/failure-records.js';
 import { databaseRefusal, needsDatabase, outageRefusal } from '../../../core/workflows/histories/needs-database.js';
 import type { Instance } from '../../instance.js';
 import type { InputCheck } from './input-check.js';
@@ -44,6 +45,7 @@ export interface HttpTask {
   readonly trace_extras?: TraceExtras | undefined;
   readonly root?: string;
   readonly parent?: string;
+  readonly is_resumed?: true;
   readonly grace_seconds?: number | undefined;
   readonly step?: string;
   readonly tenant?: string | undefined;
@@ -117,9 +119,11 @@ export async function deliverable(
   const { ports, values } = instance;
   if (!(await passesAdmission(instance, holder, claimed))) return undefined;
   const passages = await resumeStream(instance, claimed);
+  const stored = grant.attempt > 1 && grant.failedAttempts === 0 ? await ports.tasks.find(grant.id) : undefined;
+  const isResumed = stored?.suspensions !== undefined && !hasEverFailed(stored);
   try {
     const loaded = message.parameters_blob === undefined ? message : await withInputLoaded(values, grant.id, message);
-    const task = toHttpTask({ ...claimed, message: loaded });
+    const task = { ...toHttpTask({ ...claimed, message: loaded }), ...(isResumed && { is_resumed: true as const }) };
     check?.(task.capability, task.parameters);
     return passages === undefined ? task : { ...task, passages };
   } catch (error) {

@@ -2,9 +2,9 @@
 // interrupted releases, announces finished runs, and ends timed-out attempts.
 
 import { type Iteration, repeat, type Service } from '../../../base/async/service.js';
-import { TimedOut } from '../../../base/errors/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { type PendingWork, type WorkKind, whenPending } from '../../pending-work.js';
+import { attemptTimedOut } from '../attempt/grace.js';
 import type { AttemptEnd } from '../attempt/rules/verdict.js';
 import type { SettleDeps } from '../attempt/settle.js';
 import type { Expiring, Overdue } from './store.js';
@@ -95,7 +95,7 @@ class Timers {
       });
       return;
     }
-    const error = errorRecord(TimedOut(`Task '${task.id}'`, task.timeoutMs));
+    const error = errorRecord(attemptTimedOut(task.id, task.timeoutMs));
     await this.#deps.settle(task, { kind: 'timed_out', error });
   }
 }

@@ -1,9 +1,10 @@
 // The Redis implementation of store.ts.
 
+import type { PriorityClass } from '../../../base/priority.js';
 import { jsonForLua, loadScript, type Reply } from '../../../base/redis/script.js';
 import { readyTasks } from '../../queue/task/answers.js';
 import type { TaskConnection } from '../../queue/task/connection.js';
-import { MAX_CALL_RECORDS, MAX_EFFECTS } from '../../queue/task/rules/reserved-keys.js';
+import { MAX_CALL_RECORDS, MAX_CALLS } from '../../queue/task/rules/reserved-keys.js';
 import { requestFields, requestList } from '../rules/approvals.js';
 import { loggedEnds } from './rules/end-log.js';
 import type {
@@ -13,6 +14,7 @@ import type {
   HandoffAnswered,
   Observed,
   ObservedTask,
+  ResidentAnswer,
   Transfer,
 } from './store.js';
 
@@ -22,6 +24,7 @@ const scripts = {
   forget: loadScript(FOLDER, 'forget'),
   observe: loadScript(FOLDER, 'observe'),
   follow: loadScript(FOLDER, 'follow'),
+  resumeResident: loadScript(FOLDER, 'resume-resident'),
   handOff: loadScript(FOLDER, 'hand-off'),
   answerHandoff: loadScript(FOLDER, 'answer-handoff'),
 };
@@ -41,7 +44,7 @@ export function redisEffects({ execute, batched }: TaskConnection) {
 
   return {
     async once(id, token, key, result) {
-      const args = [id, token, key, result ?? '', MAX_EFFECTS, MAX_CALL_RECORDS];
+      const args = [id, token, key, result ?? '', MAX_CALLS, MAX_CALL_RECORDS];
       const [outcome, kept] = (await once(args)) as [string, string];
       if (outcome === 'kept') return { outcome, result: kept };
       return { outcome: outcome as 'none' | 'recorded' | 'full' | 'stale' };
@@ -68,6 +71,12 @@ export function redisEffects({ execute, batched }: TaskConnection) {
         ...requestFields(approvals ?? []).flat(),
       ];
       return observed(await observe(args));
+    },
+
+    async resumeResident({ id, token = 0, holder, action }) {
+      const reply = await execute(scripts.resumeResident, [id, token, holder, action]);
+      const [outcome, attempt, priority, ready] = reply as [ResidentAnswer['outcome'], number, PriorityClass, Reply];
+      return { outcome, attempt, priority, ready: readyTasks(ready) };
     },
 
     async follow({ reader, ids, cursor = '' }) {

@@ -28,6 +28,8 @@ export interface Slot {
    * must have checked that one is free.
    */
   leave(): () => void;
+  /** After leave(): the handler counts as lent again, so that back() waits for a slot. */
+  rejoin(): void;
   /** Call it when the handler has ended. */
   free(): void;
 }
@@ -138,10 +140,13 @@ export class Slots {
         hasLeft = true;
         this.#countLent(-1);
         return () => {
-          hasLeft = false;
-          this.#countLent(1);
+          slot.rejoin();
           regain(current);
         };
+      },
+      rejoin: () => {
+        hasLeft = false;
+        this.#countLent(1);
       },
       free: () => {
         stopWaiting();

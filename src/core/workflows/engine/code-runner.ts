@@ -16,9 +16,9 @@ import type { Host } from './host.js';
 import { isOutage, throughOutages } from './outage.js';
 import { renewKey } from './outdated.js';
 import { planRetry } from './run-code.js';
-import type { CodeStep, StepEnd } from './step.js';
+import { type CodeStep, isOfApplication, type StepEnd } from './step.js';
 import { traceCode } from './step-spans.js';
-import { encodePartially, encodeValue } from './values.js';
+import { encodeEffect, encodePartially, encodeValue } from './values.js';
 
 /** How long a failing attempt waits for code that may have lost a race. */
 const OUTRUN_MS = 10_000;
@@ -243,12 +243,13 @@ export class CodeRunner {
     await this.#deps.finish(step, saving === undefined ? end : { ...end, files: (await saving).files }, beganAt);
   }
 
-  /** The step fails if its result cannot be stored. */
+  /** The step fails if a library or an HTTP agent needs a result that cannot be stored. */
   #endWith(step: CodeStep<unknown>, value: unknown): StepEnd {
     const { name, undo, checksum } = step;
+    const encode = isOfApplication(step) ? encodeEffect : encodeValue;
     try {
       return {
-        ...encodeValue(value, `The result of step '${name}'`),
+        ...encode(value, `The result of step '${name}'`),
         ...(checksum && typeof value === 'object' && value !== null && { checksum: checksum() }),
         ...(undo !== undefined && { undo: true }),
       };

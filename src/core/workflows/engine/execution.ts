@@ -1,10 +1,11 @@
 // One attempt at a task that has a history: its beginning, its suspension and its end. step-runner.ts runs its steps.
 // See docs/internals/adr/0017-one-ordered-history.md for the design.
 
+import { isDeepStrictEqual } from 'node:util';
 import { onAbort } from '../../../base/async/on-abort.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import { MIN_CACHED_ENTRIES } from '../../tasks/cached.js';
-import type { NodeEntry, Numbered, StepEntry } from '../histories/history.js';
+import type { Entry, NodeEntry, Numbered, StepEntry, WaitEntry } from '../histories/history.js';
 import { encodeNote } from '../histories/notes.js';
 import type { Progress, Replayed } from '../histories/progress/progress.js';
 import type { Reading } from '../histories/reading.js';
@@ -12,7 +13,7 @@ import { versionFields } from '../histories/rules.js';
 import type { Change } from '../histories/store.js';
 import { Agenda, type DormantWaits } from './agenda.js';
 import { CodeChanges } from './changes/code-changes.js';
-import { shortKey } from './context-steps.js';
+import { hasCallersKey, shortKey } from './context-steps.js';
 import type { ReportedFailures } from './failed-attempt.js';
 import { FollowedTasks } from './followed-tasks.js';
 import { type History, lose } from './history.js';
@@ -37,6 +38,8 @@ export class Execution implements Engine {
   readonly interrupted: Promise<never>;
   rules: LibraryRules | undefined;
   inheritance: Inheritance | undefined;
+  /** Set when the code of a workflow has ended. See Notes.unread. */
+  unread: readonly string[] = [];
   readonly changes: CodeChanges;
   readonly roles = new Roles();
   readonly #host: Host;
@@ -56,6 +59,8 @@ export class Execution implements Engine {
   #isWarning = false;
   /** Set while the task is suspended and its code is cached. */
   #cached: { readonly end: Suspension; readonly resumed: Promise<void> } | undefined;
+  /** Resolves when a plain handler continues after its latest suspension. */
+  #residing: Promise<void> | undefined;
   #interruption: { readonly error: unknown } | undefined;
   #aborted: { readonly error: unknown } | undefined;
   #reject: (error: unknown) => void = () => undefined;
@@ -143,10 +148,7 @@ export class Execution implements Engine {
       },
       onRefreshed: () => this.#onRefreshed(),
       fields: () => this.#fields(),
-      marked: (entry) =>
-        this.roles.marked(
-          entry.kind === 'wait' && this.#steps.isNested(entry.step) ? { ...entry, nested: true } : entry,
-        ),
+      marked: (entry) => this.roles.marked(this.#withFacts(entry)),
     };
     this.#offs.push(
       instance.outcomes.onNotice(host.id, this.#steps.poke),
@@ -166,6 +168,7 @@ export class Execution implements Engine {
   begin<T>(given: Step<T>): Promise<T> {
     const step = inherited(given, this.#host.id, this.inheritance);
     this.leaveCache();
+    this.#host.recall();
     if (this.#interruption !== undefined && this.#workflow === undefined)
       return this.#steps.disturb(this.#interruption.error);
     if (step.kind === 'step' && step.role !== undefined) this.roles.declare(step.name, step.role.of, step.role.label);
@@ -174,7 +177,7 @@ export class Execution implements Engine {
 
   /** A branch of cached code continues, because it has awaited something that is not a step. */
   leaveCache(): void {
-    if (this.#host.isCached) this.#host.suspend(this.#cached!.end);
+    if (this.#host.isCached && this.#cached !== undefined) this.#host.suspend(this.#cached.end);
   }
 
   expose<T>(promise: Promise<T>, steps: readonly string[]): Promise<T> {
@@ -337,7 +340,10 @@ export class Execution implements Engine {
     if (this.#host.signal.aborted) return;
     const resumption = this.#steps.awaitedResumption;
     if (resumption !== undefined) return this.#suspend({ kind: 'suspended', for: [resumption], keepsLocks: true });
-    await this.#history.append([], { status: 'completed', ended: { as: 'completed', at: this.now() } });
+    await this.#history.append(this.#unreadNotes(), {
+      status: 'completed',
+      ended: { as: 'completed', at: this.now() },
+    });
     if (this.#reporter === undefined) return;
     if (!(await reopenForLateMessage(this.#host, this.#history, this.#steps.asked))) this.#reporter.onCompleted();
   }
@@ -354,7 +360,14 @@ export class Execution implements Engine {
     await this.#steps.allStarted();
     await this.#steps.drain();
     if (this.#host.signal.aborted) return error;
+    const notes = this.#unreadNotes();
+    if (notes.length > 0) await this.#history.append(notes);
     return this.#steps.endFailedAttempt(error, reported);
+  }
+
+  #unreadNotes(): Entry[] {
+    const isKnown = isDeepStrictEqual(this.unread, this.progress.messages.ignored);
+    return isKnown ? [] : [encodeNote('unread', this.unread)];
   }
 
   /** Calls `next` at the given time. The task may be suspended in the meantime. */
@@ -362,7 +375,7 @@ export class Execution implements Engine {
     if (this.#isOver) return () => undefined;
     const wait = { until: time };
     const resume = async (): Promise<void> => {
-      if (this.#cached !== undefined) await this.#cached.resumed;
+      await (this.#cached?.resumed ?? this.#residing);
       this.#outside.delete(wait);
       await this.#suspender.reclaim();
       if (!this.#isOver) await next();
@@ -382,6 +395,19 @@ export class Execution implements Engine {
     // The cancellation notification may be late or lost.
     if (ended !== undefined && ended.as !== 'completed') lose(this.#host);
     this.#steps.onRefreshed();
+  }
+
+  #withFacts(entry: Entry): Entry {
+    if (entry.kind === 'step' || entry.kind === 'task' || entry.kind === 'approval')
+      return this.#withSingle(entry, entry.name);
+    if (entry.kind !== 'wait') return entry;
+    return this.#withSingle(this.#steps.isNested(entry.step) ? { ...entry, nested: true } : entry, entry.step);
+  }
+
+  /** A wait that an earlier release has begun stays shared when it ends. */
+  #withSingle<E extends StepEntry | WaitEntry>(entry: E, name: string): E {
+    const wait = this.progress.waits.get(name);
+    return hasCallersKey(name) && (wait === undefined || wait.single) ? { ...entry, single: true } : entry;
   }
 
   #fields(): NonNullable<Change['set']> {
@@ -405,7 +431,8 @@ export class Execution implements Engine {
   #suspend(given: EarlyEnd): void {
     const hasProgressed = this.progress.times.progressedAt >= this.#ownSince;
     const end = given.kind === 'suspended' ? { ...given, hasProgressed } : given;
-    if (end.kind === 'suspended' && end.cached)
+    if (end.kind === 'suspended' && end.resident) this.#residing = this.#host.reside(end);
+    else if (end.kind === 'suspended' && end.cached)
       this.#cached = { end, resumed: this.#cache(end).catch(this.#interrupt) };
     else this.#endAttempt(end);
   }
@@ -417,6 +444,12 @@ export class Execution implements Engine {
     this.#ownSince = suspendedAt;
     await this.#workflow!.beforeResuming?.();
     this.#cached = undefined;
+    this.onResumed();
+  }
+
+  /** The code has stayed in memory through a suspension, and continues. */
+  onResumed(): void {
+    if (this.#residing !== undefined) this.#ownSince = this.now();
     this.#observer.forgetRequests();
     this.#steps.poke();
     this.#suspender.update();

@@ -32,7 +32,16 @@ import { Registrar } from './registrar.js';
 import { canOutrun } from './repeats.js';
 import { ReplayTracker } from './replay-tracker.js';
 import { Sequencer } from './sequencer.js';
-import { isWork, KIND_NAMES, runningSince, type Step, type StepEnd, type UpdateStep, type WaitStep } from './step.js';
+import {
+  isOfApplication,
+  isWork,
+  KIND_NAMES,
+  runningSince,
+  type Step,
+  type StepEnd,
+  type UpdateStep,
+  type WaitStep,
+} from './step.js';
 import { traceWaits } from './step-spans.js';
 import type { OutsideWait, Suspender } from './suspender.js';
 import type { TaskView } from './task-view.js';
@@ -91,7 +100,7 @@ interface AskedStep {
 
 /** Returns a new promise each time, since a shared promise would keep all of its subscribers in memory. */
 export const never = (): Promise<never> => new Promise(() => undefined);
-const NO_CLASSES = new ErrorClasses();
+const NO_CLASSES = new ErrorClasses([], true);
 
 export class StepRunner {
   readonly activity: Activity;
@@ -115,10 +124,7 @@ export class StepRunner {
   readonly #replay: ReplayTracker | undefined;
   readonly #failures = new Failures();
   readonly #asked = new Map<string, AskedStep>();
-  /**
-   * The errors that step code threw in this attempt. The workflow gets the original, which may hold more than was
-   * stored.
-   */
+  /** The errors that step code threw in this attempt. They may hold more than was stored. */
   readonly #thrown = new Map<string, unknown>();
   /** The steps that the code of a step, of once() or of a graph's node has begun. That code must be able to finish. */
   readonly #enclosed = new Set<string>();
@@ -238,12 +244,20 @@ export class StepRunner {
       if (entry.error === undefined) return this.#trial?.watch ? this.#trial.watch(step, entry) : step.read(entry);
       const { name } = entry;
       step.onFailed?.();
-      const error = this.#thrown.has(name) ? this.#thrown.get(name) : errorOf(entry, this.#classes);
+      const error = this.#errorFor(step, entry);
       this.#failures.add(name, error);
       throw error;
     };
     this.#host.calls.graph?.waitFor(ended);
     return ended.then(read, this.disturb);
+  }
+
+  /** The code of a workflow gets the recorded copy in every run, so that it takes the same branch as its replays. */
+  #errorFor(step: Step, entry: StepEntry): unknown {
+    if (!this.#thrown.has(entry.name)) return errorOf(entry, this.#classes);
+    const original = this.#thrown.get(entry.name);
+    const isReplayed = this.#workflow !== undefined && isOfApplication(step) && this.#host.turn === undefined;
+    return isReplayed ? errorOf(entry, this.#classes) : original;
   }
 
   /**
@@ -682,7 +696,7 @@ export class StepRunner {
     const steps = seen.filter((name) => !progress.isFinal(name));
     if (steps.length === 0) return;
     this.#history.append([encodeNote('steps', steps)]).catch(this.#deps.interrupt);
-    for (const name of steps) this.#classes.warnIfUndeclared(this.#failures.errorOf(name), this.#host.log);
+    for (const name of steps) this.#classes.warnIfUndeclared(this.#thrown.get(name), this.#host.log);
   }
 
   #failure(name: string, error: unknown): StepEnd {

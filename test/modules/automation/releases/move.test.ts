@@ -131,16 +131,20 @@ it('leaves a workflow that has run since its check', async () => {
   expect([reasons(done), (await world.client.task(id))?.release]).toEqual([['order changed'], 'r1']);
 });
 
-it('forces a handler to move, but no task to a release that could not run it', async () => {
+it('forces a workflow to move, but no task to a release that could not run it', async () => {
   const waits = (release: string) =>
-    capability('mail').handle((_, context) => context.approval('send').then(() => release));
+    workflow(
+      'mail',
+      (_, flow) => flow.step(`draft ${release}`, () => 1).then(() => flow.approval('send').then(() => release)),
+      { strict: false },
+    );
   await deploy('r1', [waits('r1'), order('r1', () => 'book')], { tags: ['eu'] });
   const mail = await start('mail');
   await start('mail', {}, { requires: ['eu'] });
   await start('order', { kind: 'same' });
   expect(reasons(await move({ ids: [mail] }))).toEqual(['mail no_target']);
   await deploy('r2', [waits('r2'), order('r2', () => 'book', { version: '2' })]);
-  expect(reasons(await move({ ids: [mail] }))).toEqual(['mail unproven']);
+  expect(reasons(await move({ ids: [mail] }))).toEqual(['mail misfit']);
   expect(reasons(await move({ force: 'reviewed' }))).toEqual(['mail no_target', 'order follows', 'order no_target']);
   await approve(mail);
   expect(await result(mail)).toBe('r2');
