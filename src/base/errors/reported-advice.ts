@@ -24,6 +24,10 @@ export const httpAdviceFields = {
   classes: z.array(z.string().min(1).max(128)).max(32).optional().meta({
     description: 'The class of the exception and its base classes. `retry_on` and `never_retry` match them too.',
   }),
+  is_exhausted: z.literal(true).optional().meta({
+    description:
+      'From the error of a turn: only the used-up retries of a step rule out a retry, so an outage defers the task.',
+  }),
   breaker_call: z
     .strictObject({
       breaker: name,
@@ -46,6 +50,7 @@ export function reportedAdvice({ retryable, retry_after_seconds: seconds, ...rep
     rateLimited: reported.rate_limited,
     pauseLimit: reported.pause_limit,
     classes: reported.classes,
+    isExhausted: reported.is_exhausted,
     breakerCall: call && { breaker: call.breaker, ms: call.seconds * 1000, isSole: call.is_sole },
   };
 }

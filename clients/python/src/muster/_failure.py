@@ -15,7 +15,7 @@ from ._transport import OWN_OUTAGES
 from .errors import CircuitOpen, MusterError, NonRetryable, RateLimited, RetryLater
 
 MORE_FIELDS = "_muster_fields"
-"""The attribute of an exception with further fields of the failure."""
+"""The attribute of an exception with fields that replace or add to those of its failure."""
 
 _PACKAGE = os.path.dirname(__file__) + os.sep
 # What httpx, requests, aiohttp, urllib3, the clients of models and `socket` raise if a server does not respond.
@@ -57,13 +57,14 @@ def failure_of(error: Any) -> dict[str, Any]:
     if any(map(_is_unavailable, chain)) or (isinstance(error, NonRetryable) and any(map(_is_outage, chain[1:]))):
         classes.insert(1, "OUTAGE")
     more: dict[str, Any] = next((vars(each)[MORE_FIELDS] for each in chain if MORE_FIELDS in vars(each)), {})
-    return more | present(
+    failure = present(
         error=error_record(error),
         classes=classes[:_MAX_CLASSES],
         retryable=error.retryable if isinstance(error, MusterError) else is_retryable,
         retry_after_seconds=None if after is None else max(0, min(after, _MAX_RETRY_AFTER)),
         rate_limited=isinstance(asked, RateLimited) or is_rate_limit or None,
     )
+    return failure | more
 
 
 def is_refusal(error: BaseException) -> bool:

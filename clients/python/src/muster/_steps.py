@@ -18,7 +18,7 @@ from ._attempt import Attempt, Stopping
 from ._caught import CaughtFailures
 from ._changes import Changes
 from ._effect_timers import EffectTimers
-from ._failure import failure_of
+from ._failure import MORE_FIELDS, failure_of
 from ._interrupted import report_when_ended
 from ._json import present
 from ._listing import MAX_OPEN
@@ -683,7 +683,10 @@ class Steps:
         unusable = [name for given, names in self.rejections if any(given is each for each in thrown) for name in names]
         final = (await self._end_turn(end, self.open_steps, unusable))["error"]
         if (final["code"], final["retryable"]) != (failure["error"]["code"], failure["retryable"]):
-            raise MusterError(final["message"], code=final["code"], retryable=final["retryable"]) from error
+            decided = MusterError(final["message"], code=final["code"], retryable=final["retryable"])
+            if final.get("is_exhausted"):
+                vars(decided)[MORE_FIELDS] = {**failure, "retryable": False, "is_exhausted": True}
+            raise decided from error
 
 
 def _usable(made_up: Json, step: Step) -> Json:

@@ -1,7 +1,7 @@
 // Translates between the history of a task, and the completions and failures that HTTP agents see.
 import { errorRecord, propertyOf } from '../../../base/errors/record.js';
 import { reportedAdvice } from '../../../base/errors/reported-advice.js';
-import { adviceOf, ERROR_CLASSES } from '../../../base/errors/retry-advice.js';
+import { adviceWithSource, ERROR_CLASSES } from '../../../base/errors/retry-advice.js';
 import type { Json } from '../../../base/json/value.js';
 import { placeAfter } from '../../../core/workflows/engine/changes/patches.js';
 import { errorOf } from '../../../core/workflows/engine/failures.js';
@@ -37,7 +37,8 @@ export function resultOf(outcome: Outcome): unknown {
 export function stepError(error: unknown): StepError {
   const { code, message } = errorRecord(error);
   const [details, data] = [propertyOf(error, 'details'), propertyOf(error, 'data')] as (Json | undefined)[];
-  return { code, message, retryable: adviceOf(error, 0).retryable, details, data };
+  const { retryable, isExhausted } = adviceWithSource(error, 0);
+  return { code, message, retryable, is_exhausted: isExhausted, details, data };
 }
 
 export function completionOf(entry: StepEntry): Completion {

@@ -276,6 +276,7 @@ const stepError = z.strictObject({
   code: z.string(),
   message: z.string(),
   retryable: z.boolean(),
+  is_exhausted: httpAdviceFields.is_exhausted,
   details: json.optional(),
   data: json.optional(),
 });

@@ -50,7 +50,9 @@ export class OutageWorld {
   };
 
   async start(way: Way, agents = 1): Promise<void> {
-    const offer = capability('open-pr').handle((input, context) => WAYS[way](() => this.call(input as Input), context));
+    const offer = capability('open-pr').handle((input, context) =>
+      WAYS[way](() => this.call(input as unknown as Input), context),
+    );
     for (let n = 0; n < agents; n++) await this.join(offer);
   }
 

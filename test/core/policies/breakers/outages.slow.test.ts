@@ -131,7 +131,7 @@ describe('with the SDK', () => {
     fleet.isDown = (ms) => ms < MINUTE;
     await fleet.join(
       capability('open-pr').handle((input, { breaker }) => {
-        const call = () => fleet.call(input as Input);
+        const call = () => fleet.call(input as unknown as Input);
         return breaker('forge', call).catch(() => breaker('mirror', call));
       }),
     );
@@ -170,7 +170,9 @@ describe('with the SDK', () => {
       fleet.join(
         workflow('open-pr', async (input, flow) => {
           await flow.step('prepare', () => void fleet.calls.push({ n: -1, at: fleet.now, isOk: true }));
-          await flow.step('open', () => WAYS[way](() => fleet.call(input as Input), flow.context), { retry });
+          await flow.step('open', () => WAYS[way](() => fleet.call(input as unknown as Input), flow.context), {
+            retry,
+          });
         }),
       );
 
