@@ -16,7 +16,9 @@ type Body = () => object;
 
 async function submit(graph: Graph) {
   stage = await Stage.open();
-  const running = await stage.start(graphCapability('desk', graph, { retry: { base_ms: 1, max_attempts: 2 } }));
+  const running = await stage.start(
+    graphCapability('desk', graph, { retry: { base_ms: 1, max_attempts: 2, max_outage_ms: 0 } }),
+  );
   return { running, submitted: await stage.client.submit('desk', {}) };
 }
 

@@ -110,7 +110,11 @@ export function describeOutages(sizes: readonly Size[]): void {
           fleet.isDown = (ms) => ms < seconds * 1000;
           const ids = await fleet.submitMany(tasks, urgent);
           await fleet.start(way, agents);
-          expect(await fleet.ends(ids)).toEqual({ completed: tasks });
+          // Thousands of callers that wait for outcomes would poll throughout the outage.
+          const isDone = () => fleet.calls.filter(({ isOk }) => isOk).length === tasks;
+          await fleet.world.advance(seconds * 1000);
+          while (!isDone() && fleet.now < 45 * MINUTE) await fleet.world.advance(10_000);
+          expect(await fleet.ends(ids, MINUTE)).toEqual({ completed: tasks });
 
           const { calls } = fleet;
           expect(calls.filter(({ isOk }) => !isOk).length).toBeLessThanOrEqual(maxCalls(size));
