@@ -87,7 +87,8 @@ export async function excuse(
   if (now - since >= maxMs) return verdict;
 
   const isGated = (gate !== undefined && isCallOpen) || (mayWaitAtGate && open.some(isFleetWide));
-  const backoffMs = untilNextRound(now, since, open.length > 0 ? MAX_WAIT_OF_PROBE_MS : MAX_WAIT_MS);
+  const maxWaitMs = open.length > 0 ? MAX_WAIT_OF_PROBE_MS : MAX_WAIT_MS;
+  const backoffMs = untilNextRound(now, since, policy.base_ms ?? 0, maxWaitMs);
   // A service that recovers briefly must not use up the remaining attempts within seconds.
   if (!isOpen && !isDown)
     return verdict.do === 'retry' ? { ...verdict, afterMs: Math.max(verdict.afterMs, backoffMs) } : verdict;
@@ -104,8 +105,8 @@ export async function excuse(
  * A backoff that doubles, and ends on a multiple of its length instead of having jitter. The tasks of an outage
  * therefore become ready together, and the most urgent one runs first. They are few, or their breaker would be open.
  */
-function untilNextRound(now: number, since: number, maxMs: number): number {
+function untilNextRound(now: number, since: number, minMs: number, maxMs: number): number {
   const doublings = Math.ceil(Math.log2(Math.max(1, (now - since) / FIRST_WAIT_MS)));
-  const roundMs = Math.min(maxMs, FIRST_WAIT_MS * 2 ** doublings);
+  const roundMs = Math.max(minMs, Math.min(maxMs, FIRST_WAIT_MS * 2 ** doublings));
   return roundMs - (now % roundMs);
 }

@@ -89,6 +89,13 @@ describe('with the SDK', () => {
       expect(others.at(-1)!.at).toBeLessThan(probe!.at + 4000);
     });
 
+    it('a long backoff of the policy applies during an outage', async () => {
+      fleet.isDown = () => true;
+      await fleet.submit({ n: 0 }, { retry: { base_ms: 5 * MINUTE } });
+      await fleet.world.advance(10 * MINUTE);
+      expect(callsOf(0)).toBeLessThanOrEqual(4);
+    });
+
     it('failures count again after the time limit', async () => {
       fleet.isDown = () => true;
       const id = await fleet.submit({ n: 0 }, { retry: { max_outage_ms: 5 * MINUTE } });
