@@ -42,7 +42,7 @@ class Log(TypedDict):
 
 def deployed(graph: Any, **options: Any) -> Agent:
     agent = Agent("shop")
-    graph_capability(agent, "graph", graph, retry=Retry(max_attempts=2, base=0.01), **options)
+    graph_capability(agent, "graph", graph, retry=Retry(max_attempts=2, base=0.01, max_outage=0), **options)
     return agent
 
 

@@ -1,7 +1,6 @@
 // An external dependency fails for two agents in separate processes, on real servers: they stop calling it, one of them
 // probes it, and no task is lost.
 import { Dependency, quietSince } from '../../../support/dependency.js';
-import { eventually } from '../../../support/eventually.js';
 import { step, type World, world } from '../../../support/world.js';
 
 jest.setTimeout(150_000);
@@ -25,7 +24,7 @@ afterEach(async () => {
   await bank.close();
 });
 
-// The same task may be the probe more than once, and fails each time.
+// A task may fail several times before the breaker opens.
 const RETRY = { base_ms: 100, max_attempts: 8 };
 const submitMany = (count: number, breaker = 'bank') =>
   Promise.all(
@@ -51,11 +50,7 @@ it('during an external outage, calls stop, one probe runs at a time, no task die
   const outcomes = await Promise.all(tasks.map((task) => w.client.outcome(task)));
   expect(outcomes.filter(({ status }) => status !== 'completed')).toEqual([]);
   expect(w.seen('task.dead')).toEqual([]);
-  // Each task ran once more than its call failed, so waiting used no attempts.
-  await eventually(
-    () => bank.hits.length - w.seen('task.retrying').length,
-    (ran) => ran === tasks.length,
-  );
+  expect(bank.hits.length - failed).toBe(tasks.length);
 });
 
 /**
