@@ -173,7 +173,7 @@ export function stepsOf(target: Flow | Context, carry: Carry = (_, act) => act):
     context,
     trial: trialOf(attempt),
     warn: (line: string) => execution?.warn(line),
-    hasFailed: attempt.failedAttempts > 0,
+    hasFailed: attempt.hasFailed,
     beganAtLevel02: beganAtLevel02(attempt),
     progress,
     ended,

@@ -396,7 +396,7 @@ export const task = z.strictObject({
   rate_limited: z.int().optional().meta({
     description: 'Attempts that met the rate limit of a provider. They do not count towards max_attempts.',
   }),
-  outage: z.strictObject({ breaker: z.string(), since: z.string() }).optional().meta({
+  outage: z.strictObject({ breaker: z.string(), since: z.string(), failures: z.int() }).optional().meta({
     description: 'Set if attempts have failed during an outage. They do not count towards max_attempts.',
   }),
   waits_for_breaker: z.string().optional().meta({

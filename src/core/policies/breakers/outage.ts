@@ -97,7 +97,7 @@ export async function excuse(
     afterMs: advisedMs(failure, ports.random()) ?? (isGated ? FIRST_WAIT_MS : backoffMs),
     error: { code: OUTAGE_WAIT, message: end.error.message, cause: end.error },
     gate,
-    outage: { breaker, since: new Date(since).toISOString() },
+    outage: { breaker, since: new Date(since).toISOString(), failures: (outage?.failures ?? 0) + 1 },
   };
 }
 

@@ -292,7 +292,10 @@ export const queueFields = {
   lost_attempts: number('l', 'attempts whose agent was lost'),
   failed_on: text('fo', 'the instances on which it has failed, the latest first and at most 8; a retry prefers others'),
   rate_limited: number('rl', 'attempts that met a rate limit of a provider, and did not count as failed'),
-  outage: json('og', 'JSON: since when its failures have cost no attempts, and the breaker of the latest one'),
+  outage: json(
+    'og',
+    'JSON: the failures that have cost no attempts: since when, how many, and the breaker of the latest one',
+  ),
   waits_for_breaker: text('wb', 'the breaker of a service; it does not run again while that is open'),
   suspensions: number('sn', 'attempts that ended in a suspension'),
   suspended_at: time('st', 'ms when it was last suspended'),

@@ -54,6 +54,8 @@ export interface Grant {
   /** The number of failed attempts so far, and the number of attempts allowed. */
   readonly failedAttempts: number;
   readonly maxAttempts: number;
+  /** Further attempts have failed in an outage, and do not count. */
+  readonly hasMetOutage?: true;
   readonly waitedMs: number;
   /** Unix ms. May differ from the message, because a redrive removes an expired deadline. */
   readonly deadlineAt?: number;

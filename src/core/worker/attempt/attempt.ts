@@ -358,7 +358,7 @@ export class Attempt implements Context, Host {
     const { AttemptLogs } = require('./logs.js') as typeof import('./logs.js');
     const { id, run, attempt, traceparent, agent } = this;
     const step = () => this.#resources.calls?.stepOrNode;
-    const mayResume = attempt > 1 && this.failedAttempts === 0 && !this.#offer?.record.tags.includes(WORKFLOW_TAG);
+    const mayResume = attempt > 1 && !this.hasFailed && !this.#offer?.record.tags.includes(WORKFLOW_TAG);
     this.#resources.log ??= new AttemptLogs({ instance: this.client.instance, author: this, agent, step, mayResume });
     if (!this.#lifetime.isOpen) void this.#resources.log.end();
     const subject = { task_id: id, run_id: run, ...inTree(id, this.root, this.message.step), attempt, traceparent };
@@ -868,6 +868,11 @@ export class Attempt implements Context, Host {
 
   get failedAttempts(): number {
     return this.#isFailureCountReset ? 0 : this.#task.grant.failedAttempts;
+  }
+
+  /** Whether an earlier attempt has failed, even if that did not count. */
+  get hasFailed(): boolean {
+    return this.failedAttempts > 0 || (!this.#isFailureCountReset && this.#task.grant.hasMetOutage === true);
   }
 
   get maxAttempts(): number {

@@ -23,11 +23,13 @@ export async function readFailures<T>(tasks: EffectStore, id: string, record: st
 }
 
 /** Changes when an attempt fails or the task is replayed, but not when it waits or is interrupted. */
-export const retryOf = (task: Pick<Task, 'deaths' | 'failed_attempts' | 'rate_limited'> | undefined): string =>
-  `${task?.deaths ?? 0}.${(task?.failed_attempts ?? 0) + (task?.rate_limited ?? 0)}`;
+export const retryOf = (
+  task: Pick<Task, 'deaths' | 'failed_attempts' | 'rate_limited' | 'outage'> | undefined,
+): string =>
+  `${task?.deaths ?? 0}.${(task?.failed_attempts ?? 0) + (task?.rate_limited ?? 0) + (task?.outage?.failures ?? 0)}`;
 
 export const hasEverFailed = (task: Task | undefined): boolean =>
-  task === undefined || task.failed_attempts + task.lost_attempts + (task.deaths ?? 0) > 0;
+  task === undefined || task.outage !== undefined || task.failed_attempts + task.lost_attempts + (task.deaths ?? 0) > 0;
 
 /** `submitted`: a task or a run. A run counts only if all of it was cancelled, since no task of it may run twice. */
 export async function wasCancelledWithTree(tasks: TaskLookup, submitted: unknown): Promise<boolean> {

@@ -21,7 +21,7 @@ export async function outline(from: HostRequest): Promise<Outline> {
     workflow,
     steps: history === undefined ? [] : new StepNames(history.progress, capability).givenIn(stepsIn(history.progress)),
     retry: { max_attempts: task.max_attempts, ...policyOf({ message, offered }) },
-    has_failed: task.failed_attempts + task.lost_attempts > 0,
+    has_failed: task.failed_attempts + task.lost_attempts > 0 || task.outage !== undefined,
     ...(task.deaths ? { is_replayed: true } : {}),
   };
 }

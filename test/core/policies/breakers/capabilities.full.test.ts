@@ -1,5 +1,4 @@
 import { Dependency, quietSince } from '../../../support/dependency.js';
-import { eventually } from '../../../support/eventually.js';
 import { step, type World, world } from '../../../support/world.js';
 
 jest.setTimeout(150_000);
@@ -54,11 +53,7 @@ it.each(['pull', 'push'] as const)(
     expect(calls.length).toBeLessThanOrEqual(probes.length);
     const outcomes = await Promise.all(tasks.map((task) => w.client.outcome(task)));
     expect(outcomes.filter(({ status }) => status !== 'completed')).toEqual([]);
-    // Each task ran once more than it failed, so waiting used no attempts.
-    await eventually(
-      () => bank.hits.length - w.seen('task.retrying').length,
-      (ran) => ran === 60,
-    );
+    expect(bank.hits.length - failed).toBe(tasks.length);
     // An agent whose failures are reported first opens its own breaker; two failing agents then open the shared
     // breaker.
     const own = w.seen('breaker.opened').flatMap(({ breaker }) => (breaker.includes('@') ? [breaker] : []));

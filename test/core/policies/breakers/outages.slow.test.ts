@@ -203,6 +203,20 @@ describe('with the SDK', () => {
     });
   });
 
+  it('the run after a free failure is a retry, whose writes may have other arguments', async () => {
+    fleet.isDown = (ms) => ms < 3000;
+    await fleet.join([
+      capability('note').handle(() => 'noted'),
+      capability('open-pr').handle(async (_, context) => {
+        await context.client.submit('note', { attempt: context.attempt });
+        await context.once('open', () => fleet.call({ n: 0 }));
+      }),
+    ]);
+    const id = await fleet.submit({ n: 0 });
+    expect(await fleet.ends([id], MINUTE)).toEqual({ completed: 1 });
+    expect(await task(id)).toMatchObject({ failed_attempts: 0, outage: { failures: callsOf(0) - 1 } });
+  });
+
   it('a capability without breakers counts every failure', async () => {
     await fleet.join(capability('open-pr', { breaker: false }).handle(() => Promise.reject(unavailable())));
     expect(await fleet.ends(await fleet.submitMany(1), MINUTE)).toEqual({ dead: 1 });
