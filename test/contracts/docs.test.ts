@@ -106,6 +106,7 @@ it('docs/reference/redis-keys.md lists every kind of key', () => {
     reserved: 'reviewer',
     beat: 'reviewer',
     breakerWindow: 'capability:deploy',
+    breakerOutage: 'capability:deploy',
     breakerReporters: 'capability:deploy',
     schedule: 'nightly',
     relayQuestions: 'x7k2p9m4d8c1v5t3',
