@@ -318,7 +318,12 @@ export abstract class CoreInstance {
   protected async start(): Promise<void> {
     this.#stopAlarms = recordAlarms(this.ports, this.emitter, this.id);
     try {
-      await waitForAll([this.#registerFormats(), this.#requireCurrentFleet(), this.mailbox.open(), this.outcomes.start()]);
+      await waitForAll([
+        this.#registerFormats(),
+        this.#requireCurrentFleet(),
+        this.mailbox.open(),
+        this.outcomes.start(),
+      ]);
     } catch (error) {
       // Other instances may share the ports, so remove everything that this one registered.
       await this.close();

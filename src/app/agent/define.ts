@@ -2,6 +2,7 @@
 
 import { reportFailure } from '../../base/async/service.js';
 import { defaultsOption } from '../../base/defaults.js';
+import { Closed } from '../../base/errors/errors.js';
 import { propertyOf } from '../../base/errors/record.js';
 import { agentName, releaseName } from '../../base/names.js';
 import type { Config } from '../../base/process/config.js';
@@ -20,20 +21,21 @@ import {
   configOf,
   openInstance,
   openPorts,
-  watchOffers,
+  watchFleet,
 } from '../client/connect.js';
 import { waitToStart } from '../client/wait-to-start.js';
 import type { Instance } from '../instance.js';
 import { RunningAgent } from './agent.js';
+import { standInOf } from './stand-in.js';
 
 export interface AgentDefinition {
-  /** The agent's id in the fleet. If two processes use the same id, the newer one replaces the older one. */
+  /** The agent's id in the fleet. Processes that use the same id are replicas, and share its work. */
   readonly id: string;
   /** The capabilities that the agent offers. */
   readonly offers: readonly Offer[];
   /**
-   * Joins the fleet and takes tasks until stopped. Shares the connections of the given client, or opens new ones like
-   * connect().
+   * Joins the fleet and takes tasks until stopped. Shares the connections of the given client, whose close() then stops
+   * it, or opens new ones like connect().
    */
   start(over?: Client | ConnectOptions): Promise<RunningAgent>;
 }
@@ -52,12 +54,19 @@ export function agent(
   const startOn = async (instance: Instance, closePorts: () => Promise<void>): Promise<RunningAgent> => {
     try {
       if (instance.config.MUSTER_STARTUP === 'wait') await requireInboxOrManager(instance, id);
+      const standIn = standInOf(instance);
       let closeMetrics = async (): Promise<void> => {};
-      const running = await RunningAgent.start(id, list, options, instance, async () => {
+      const close = async (): Promise<void> => {
+        await standIn?.stop();
         // Closed last, so that health probes get a response while the agent drains.
         await closeMetrics();
+        await instance.stopHosted();
         await closePorts();
-      });
+      };
+      const hasReplicas = instance.config.MUSTER_REPLICAS === 'on';
+      const running = await RunningAgent.start(id, list, options, instance, close, hasReplicas);
+      // A signal may have stopped the agent already.
+      if (!instance.closed) void standIn?.start();
       closeMetrics = await serveMetrics(running, instance.config.MUSTER_METRICS_PORT);
       return running;
     } catch (error) {
@@ -73,19 +82,28 @@ export function agent(
     validate(agentName, id, 'The agent id');
     if ('instance' in over) {
       const { ports, config } = over.instance;
-      return waitToStart({ config, component: 'agent', memory: ports.redis === undefined }, async () =>
-        startOn(await openInstance(ports, config, id), async () => undefined),
-      );
+      const memory = ports.redis === undefined;
+      return waitToStart({ config, component: 'agent', memory }, () => startHosted(over.instance));
     }
     checkOptions('start', over, CONNECT_OPTIONS);
     const config = configOf(over);
     return waitToStart({ config, component: 'agent', memory: over.memory }, () => connectAndStart(config, over));
   };
+  const startHosted = async (host: Instance): Promise<RunningAgent> => {
+    const running = await startOn(await openInstance(host.ports, host.config, id), async () => undefined);
+    if (host.closed) {
+      await running.stop();
+      throw Closed('The client');
+    }
+    host.hosted.add(running);
+    void running.ended.then(() => host.hosted.delete(running));
+    return running;
+  };
   const connectAndStart = async (config: Config, over: ConnectOptions): Promise<RunningAgent> => {
     const ports = await openPorts(config, id, over.memory, 'agent', options.name ?? poolOf(config) ?? id, over.hooks);
     try {
       const instance = await openInstance(ports, config, id);
-      watchOffers(instance);
+      watchFleet(instance);
       return await startOn(instance, () => ports.close());
     } catch (error) {
       await ports.close();

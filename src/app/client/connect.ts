@@ -17,18 +17,20 @@ import type { Instance, Ports } from '../instance.js';
 import type { Manager } from '../manager/manager.js';
 import { sinkOf } from '../telemetry/app-logger.js';
 import { createLog, type LogLevel, logged } from '../telemetry/log.js';
+import { countingThroughput } from '../telemetry/throughput.js';
 import { chosenSample, OTLP_SETTINGS, traceExport } from '../telemetry/trace-settings.js';
 import type { Tracing } from '../telemetry/tracing-sdk.js';
 import { Client } from './client.js';
 import { defaultName } from './default-name.js';
 import { type Hooks, readHooks } from './hooks.js';
+import { watchManagers } from './manager-watch.js';
 import { checkFallback, endFallback, reportFallback, watchFallback } from './memory-fallback.js';
 import { parts } from './parts.js';
 import { endOnSignal } from './signals.js';
 import { waitToStart } from './wait-to-start.js';
 
-/** Loaded by the first connection to servers, together with amqplib and ioredis. */
-const servers = () => require('./servers.js') as typeof import('./servers.js');
+/** @internal Loaded by the first connection to servers, together with amqplib and ioredis. */
+export const servers = () => require('./servers.js') as typeof import('./servers.js');
 
 /** Loads the engine on first use, so that a program that only declares capabilities does not. */
 export const openInstance: typeof Instance.open = (...args) =>
@@ -78,10 +80,12 @@ export async function openClient(
   const ports = await openPorts(config, name, options.memory, 'client', name, options.hooks);
   try {
     const instance = await openInstance(ports, config, options.name ?? (await defaultName(ports, config, usualName)));
-    watchOffers(instance);
+    watchFleet(instance);
     if (ports.unscraped !== undefined && options.hooks?.metrics === undefined)
       instance.endUnscraped = servers().countUnscraped(ports.unscraped, instance.emitter, ports.clock);
     const close = async (): Promise<void> => {
+      // Their handlers may use this client until they have finished.
+      if (instance.hosted.size > 0) await instance.stopHosted();
       off();
       await instance.close();
       await instance.endUnscraped?.();
@@ -107,11 +111,12 @@ function drainListenersOnSignal({ listeners, config }: Instance): void {
   };
 }
 
-/** Warns of submitted tasks that no agent can take, if the log level includes warnings. */
-export function watchOffers(instance: Instance): void {
+/** Warns of submitted tasks that no agent can take, and of a missing manager, if the log level includes warnings. */
+export function watchFleet(instance: Instance): void {
   const { ports, emitter, config } = instance;
   if (!logged(logLevelOf(config))('task.unoffered')) return;
   instance.offerWatch = new OfferWatch({ ...ports, emitter });
+  if (ports.redis !== undefined) watchManagers(instance);
 }
 
 const logLevelOf = ({ MUSTER_LOG_LEVEL: level }: Config): LogLevel =>
@@ -191,10 +196,11 @@ export async function openPorts(
   };
   if (isFallback) reportFallback(level);
   try {
-    const ports =
+    const ports = countingThroughput(
       memory || config.REDIS_URL === undefined
         ? await openMemoryPorts(config, observe, isFallback)
-        : await servers().openLivePorts({ ...config, REDIS_URL: config.REDIS_URL }, name, observe);
+        : await servers().openLivePorts({ ...config, REDIS_URL: config.REDIS_URL }, name, observe),
+    );
     // An operator must still be able to inspect and repair. The commands that start work check for themselves.
     if (ports.redis !== undefined && name !== 'cli')
       await servers()
@@ -274,9 +280,9 @@ async function openMemoryPorts(
   });
   const { world } = ports;
   const startOne = async (): Promise<Manager> => {
-    const own = portsOf(world, observe);
+    const own = countingThroughput(portsOf(world, observe));
     try {
-      return await startManager(own, config, 0, async () => world.broker.close());
+      return await startManager(own, config, 0, () => own.close().then(() => world.broker.close()));
     } catch (error) {
       // The next connect() tries again.
       world.manager = undefined;

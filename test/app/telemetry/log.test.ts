@@ -193,6 +193,7 @@ const everything = {
   participants: ['a1', 'a2'],
   message: 't1.1',
   from: 'a1',
+  manager: 'manager-1',
 };
 
 it('logs tasks and requests at debug, problems at warn, and joins and departures at info', () => {
@@ -259,6 +260,7 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
       'limit.without_tenant',
       'lock.freed',
       'lock.lost',
+      'manager.missing',
       'message.dropped',
       'message.malformed',
       'message.newer',
@@ -310,6 +312,8 @@ it('logs tasks and requests at debug, problems at warn, and joins and departures
       'limit.resumed',
       'limit.set',
       'lock.refused',
+      'manager.stepped_down',
+      'manager.stood_in',
       'mcp.refused',
       'message.forwarded',
       'notification.removed',

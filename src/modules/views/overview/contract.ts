@@ -84,9 +84,9 @@ export type Need = z.infer<typeof need>;
 
 export const capabilityState = z.strictObject({
   capability: z.string(),
-  waiting: z.int().meta({ description: 'The number of ready tasks that no agent has claimed.' }),
+  waiting: z.int().meta({ description: 'Ready tasks that no agent has claimed, and tasks behind an order key.' }),
   waiting_is_more: z.literal(true).optional().meta({ description: 'Set if `waiting` is a lower bound.' }),
-  waiting_since: z.string().optional().meta({ description: 'When the oldest of these tasks became ready.' }),
+  waiting_since: z.string().optional().meta({ description: 'When the oldest of the ready tasks became ready.' }),
   startable: z.int().optional().meta({
     description: 'The number of waiting and limited tasks that more agents would start. Absent if there are none.',
   }),
@@ -124,7 +124,7 @@ export const overview = z.strictObject({
   agents: z.strictObject({ online: z.int(), draining: z.int() }),
   slots: z.strictObject({ total: z.int(), busy: z.int() }).meta({ description: 'The slots of online agents.' }),
   finished_last_minute: z.int().optional().meta({
-    description: 'Tasks completed in the last full minute. Absent if no API server ran to count them.',
+    description: 'Tasks completed in the last full minute. Absent if no task ended in it.',
   }),
   counts_are_approximate: z.literal(true).optional().meta({
     description: 'Set if the counts of waiting tasks may be wrong, because no manager has indexed them yet.',
