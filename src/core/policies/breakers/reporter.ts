@@ -118,6 +118,7 @@ export class BreakerReporter {
 
   #reportsOf({ circuit, fleet }: ReportedCircuit, counted: Counted): [BreakerReport, own?: BreakerReport] {
     const { succeeded, failed, tripped, error } = counted;
+    const success = succeeded > 0 ? circuit.success : undefined;
     const common = {
       succeeded,
       failed,
@@ -126,11 +127,11 @@ export class BreakerReporter {
       random: this.#deps.random(),
       error,
     };
-    if (fleet === undefined) return [{ ...common, name: circuit.name, trip: tripped }];
+    if (fleet === undefined) return [{ ...common, name: circuit.name, trip: tripped, success }];
     const reporter = { id: fleet.reporter, failing: circuit.failing, outcomes: circuit.outcomes };
     return [
       // The fleet's breaker first: if all agents fail, it opens, and the agents' own breakers stay closed.
-      { ...common, name: fleet.name, trip: tripped && circuit.failsSlowly, reporter },
+      { ...common, name: fleet.name, trip: tripped && circuit.failsBesidesWindow, reporter, success },
       { ...common, name: circuit.name, trip: tripped, unless: fleet.name },
     ];
   }

@@ -5,6 +5,7 @@
 import type { RetryPolicy } from '../../../base/async/retry.js';
 import { reportAndWait, retryCall } from '../../../base/async/retry-call.js';
 import { reportFailure } from '../../../base/async/service.js';
+import { withOwnFramesFirst } from '../../../base/errors/own-frames.js';
 import { errorRecord, propertyOf } from '../../../base/errors/record.js';
 import { adviceWithSource, causesOf, type RetryAdvice } from '../../../base/errors/retry-advice.js';
 import { isStoreOutage } from '../../../base/errors/store-outage.js';
@@ -72,6 +73,8 @@ export interface EndedAttempt {
   readonly isOverdue?: boolean;
   /** The only limits that the attempt may pause. undefined: any. */
   readonly pausable?: readonly string[] | undefined;
+  /** Lets a policy replace the verdict on a failure. Safe to repeat. */
+  amend?(end: AttemptEnd, verdict: Verdict): Promise<Verdict>;
   /** Whether to retry after `tries` Redis failures. */
   shouldRetry(tries: number): boolean;
 }
@@ -109,7 +112,9 @@ export async function settleAttempt(
     maxAttempts,
     random: random(),
   });
-  let verdict = forBegunWork(decided, attempt, finalAdviceFor(end, attempt));
+  const isAmendable = 'error' in end && attempt.amend !== undefined;
+  const amended = isAmendable ? await whileSettling(deps, attempt, () => attempt.amend!(end, decided)) : decided;
+  let verdict = forBegunWork(amended, attempt, finalAdviceFor(end, attempt));
   if (verdict.do === 'complete' && deps.values.isLarge(verdict.output))
     verdict = await completeWithBlob(deps, attempt, verdict.output);
   const isCompleted = verdict.do === 'complete';
@@ -348,5 +353,6 @@ export const unstarted = (end: AttemptEnd): AttemptEnd =>
 /** Describes a failed attempt, with secrets redacted from the error. */
 export function failedWith(error: unknown, advice: RetryAdvice): Failed {
   const finalAdvice = propertyOf(error, FINAL_ADVICE) as string | undefined;
-  return { kind: 'failed', error: redactError(errorRecord(error)), ...advice, ...(finalAdvice && { finalAdvice }) };
+  const record = redactError(withOwnFramesFirst(errorRecord(error)));
+  return { kind: 'failed', error: record, ...advice, ...(finalAdvice && { finalAdvice }) };
 }
