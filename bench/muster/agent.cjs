@@ -19,10 +19,12 @@ const offers = [
     ran += 1;
     return input;
   }),
-  capability('bench-second-try', { breaker: false, retry: { base_ms: 100, cap_ms: 100 } }).handle((input, { attempt }) => {
-    if (attempt === 1) throw new Error('not yet');
-    return input;
-  }),
+  capability('bench-second-try', { breaker: false, retry: { base_ms: 100, cap_ms: 100 } }).handle(
+    (input, { attempt }) => {
+      if (attempt === 1) throw new Error('not yet');
+      return input;
+    },
+  ),
   capability('bench-nothing').handle(() => null),
   capability('bench-mark').handle((input) => {
     marks.note(input);

@@ -30,7 +30,6 @@ const STORE_SHARE = 1 / 3;
 export interface ProcessOptions {
   readonly transport?: Transport;
   readonly clock?: Clock;
-  readonly random?: Random;
 }
 
 /**
@@ -96,13 +95,13 @@ export class MemoryWorld {
 
   /** @internal The stores of one process. */
   connect(options: ProcessOptions = {}): { stores: Stores; feed: FeedStore; close(): Promise<void> } {
-    const { transport = this.#transport, clock = this.clock, random = this.random } = options;
+    const { transport = this.#transport, clock = this.clock } = options;
     const { keys, blobStore } = this;
     // One is enough: unlike a socket, it runs commands while it is subscribed or blocked.
     const redis = new EmbeddedConnection(this.server, transport);
     const settings = { ownPolicy: this.#policy, threadIdleMs: this.#threadIdleMs };
     return {
-      stores: { ...commonStores({ redis, subscriber: redis, keys, clock, random, ...settings }), blobStore },
+      stores: { ...commonStores({ redis, subscriber: redis, keys, clock, ...settings }), blobStore },
       feed: new FeedStore(redis, keys, { length: FEED_LENGTH, connect: async () => redis }),
       close: async () => redis.disconnect(),
     };

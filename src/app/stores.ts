@@ -8,7 +8,7 @@ import type { Config } from '../base/process/config.js';
 import { redisExpiringStore } from '../base/redis/expiring.js';
 import { KeyPoll } from '../base/redis/key-poll.js';
 import { remainderIn } from '../base/redis/remainder.js';
-import { type Clock, type Random, systemClock, systemRandom } from '../base/time/clock.js';
+import { type Clock, systemClock } from '../base/time/clock.js';
 import type { Values } from '../core/data/values/values.js';
 import { FormatStore } from '../core/formats/redis-store.js';
 import type { Chain } from '../core/journal/chain.js';
@@ -121,7 +121,6 @@ export interface StoreConnections {
   /** A thread is archived after this long without a message. */
   readonly threadIdleMs?: number | undefined;
   readonly clock?: Clock;
-  readonly random?: Random;
 }
 
 /** Loads a store on first use. Most processes use few stores, and each takes a few ms to load. */
@@ -179,7 +178,7 @@ export function redisStores(connections: StoreConnections): Stores {
 /** @internal The stores that a real and an embedded server both have. */
 export function commonStores(connections: StoreConnections): Stores {
   const { redis, subscriber, keys, postgres, ownPolicy = DEFAULT_POLICY, threadIdleMs } = connections;
-  const { outboxes = [], clock = systemClock, random = systemRandom } = connections;
+  const { outboxes = [], clock = systemClock } = connections;
   const hasPostgres = postgres !== undefined;
   const retention = connections.retention ?? new RedisRetentionStore(redis, keys, ownPolicy, clock);
   const options = following(retention, { idleMs: threadIdleMs });

@@ -6,9 +6,12 @@ import { brokenRules } from './checked-plan.js';
 import { priorityPlan } from './priorities.js';
 import { inLua, inTaskStore } from './tampering.js';
 
-it.each(testSeeds(caseCount(10)))('a ready task waits in one place, and the most urgent starts (seed %i)', async (seed) => {
-  expect(await brokenRules(priorityPlan(seed))).toEqual([]);
-});
+it.each(testSeeds(caseCount(10)))(
+  'a ready task waits in one place, and the most urgent starts (seed %i)',
+  async (seed) => {
+    expect(await brokenRules(priorityPlan(seed))).toEqual([]);
+  },
+);
 
 const hidesP0 = inTaskStore((tasks) => ({
   async countPicks(...args) {

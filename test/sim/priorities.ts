@@ -107,7 +107,9 @@ export function priorityPlan(seed: number): CheckedPlan {
   };
   const orderedFrom = faults.length === 0 ? 0 : RECOVERED_MS;
   const operations = [...new Set([0, orderedFrom])].flatMap((from) =>
-    Array.from({ length: chance.from(1, 2) }, (_, n) => drawOperation(`op-${from}-${n}`, from + chance.from(1500, 5000))),
+    Array.from({ length: chance.from(1, 2) }, (_, n) =>
+      drawOperation(`op-${from}-${n}`, from + chance.from(1500, 5000)),
+    ),
   );
   const release = chance.hit(0.3) ? { release: 'v1' } : {};
   const agents = Object.entries(TAGS).map(
@@ -186,7 +188,8 @@ class Places {
       // The message of a published task stays in its queue until an agent reads it.
       const own = messages.filter((message) => message.messageId === id && isFromStore(message));
       if (this.#hasNoDuplicates && entryCount + own.length > 1) this.#fail(id, 'it has an entry and a message');
-      if (!withheld_by && list === undefined && data.task(id).attempt) this.#fail(id, 'it has started, and is not listed');
+      if (!withheld_by && list === undefined && data.task(id).attempt)
+        this.#fail(id, 'it has started, and is not listed');
     }
     for (const { messageId = '', headers } of messages)
       if (headers?.['x-muster-attempt'] !== undefined) this.#fail(messageId, 'a later attempt has a message');
@@ -236,11 +239,17 @@ class Overtaking {
     });
   }
 
-  #isOvertaken({ task, since, until, failedOn }: Wait, start: EntryOf<'moved'>, ready: Entry, priority: number): boolean {
+  #isOvertaken(
+    { task, since, until, failedOn }: Wait,
+    start: EntryOf<'moved'>,
+    ready: Entry,
+    priority: number,
+  ): boolean {
     const terms = this.#termsOf.get(task);
     const agent = agentOf(start);
     if (terms === undefined || terms.priority >= priority || until <= start.at + IN_FLIGHT_MS) return false;
-    const fits = (terms.assigned_to ?? agent) === agent && (terms.requires ?? []).every((tag) => TAGS[agent]!.includes(tag));
+    const fits =
+      (terms.assigned_to ?? agent) === agent && (terms.requires ?? []).every((tag) => TAGS[agent]!.includes(tag));
     const isSameFanOut = task.split('.')[0] === start.task.split('.')[0] && since.at === ready.at;
     return fits && !failedOn.includes(agent) && (isSameFanOut || since.at + this.#noticeMs <= start.at);
   }
@@ -269,7 +278,8 @@ function waitsIn(entries: readonly Entry[]): Wait[] {
     const { task } = entry;
     if (open.has(task)) open.get(task)!.until = entry.at;
     open.delete(task);
-    if (entry.what === 'moved' && entry.from === 'running') failedOn.set(task, [...(failedOn.get(task) ?? []), agentOf(entry)]);
+    if (entry.what === 'moved' && entry.from === 'running')
+      failedOn.set(task, [...(failedOn.get(task) ?? []), agentOf(entry)]);
     if ((entry.what === 'stored' ? entry.state : entry.to) !== 'ready') continue;
     waits.push({ task, since: entry, failedOn: failedOn.get(task) ?? [], until: Number.POSITIVE_INFINITY });
     open.set(task, waits.at(-1)!);

@@ -21,6 +21,7 @@ it.each<[string, Tampering]>([
   ['stored once', inLua('review', ['lazy.tombstones.add(id)', ''])],
 ])("the check '%s' detects its bug", async (rule, tampering) => {
   const found: string[] = [];
-  for (let seed = 1; seed <= 40 && !found.includes(rule); seed++) found.push(...(await brokenRules(publishedPlan(seed), tampering)));
+  for (let seed = 1; seed <= 40 && !found.includes(rule); seed++)
+    found.push(...(await brokenRules(publishedPlan(seed), tampering)));
   expect(found).toContain(rule);
 });

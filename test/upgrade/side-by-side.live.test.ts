@@ -32,39 +32,42 @@ const batch = (id: string): RunSpec => ({
 
 const from = sourcesOf(LATEST);
 
-(from === undefined ? it.skip : it)(`starts only once the fleet of release ${LATEST} has stopped, and finishes its work`, async () => {
-  const fleet = [await w.spawnManager({ from }), await w.spawnAgent('ann', { from })];
-  const earlierClient = await w.spawnClient({ from });
-  const channel = await (await w.amqp()).createConfirmChannel();
-  const ids: string[] = [];
-  async function submit(phase: string): Promise<void> {
-    const run = batch(phase);
-    earlierClient.send(run);
-    const body = Buffer.from(JSON.stringify({ capability: 'work', parameters: work({}), order_key: 'one' }));
-    channel.publish(`${w.prefix}.task`, 'task.work.p2', body, { messageId: `published-${phase}`, persistent: true });
-    await channel.waitForConfirms();
-    await eventually(() => w.client.instance.ports.tasks.findRun(phase), Boolean);
-    ids.push(`published-${phase}`, ...run.tasks.map(({ key }) => `${phase}.${key}`));
-  }
+(from === undefined ? it.skip : it)(
+  `starts only once the fleet of release ${LATEST} has stopped, and finishes its work`,
+  async () => {
+    const fleet = [await w.spawnManager({ from }), await w.spawnAgent('ann', { from })];
+    const earlierClient = await w.spawnClient({ from });
+    const channel = await (await w.amqp()).createConfirmChannel();
+    const ids: string[] = [];
+    async function submit(phase: string): Promise<void> {
+      const run = batch(phase);
+      earlierClient.send(run);
+      const body = Buffer.from(JSON.stringify({ capability: 'work', parameters: work({}), order_key: 'one' }));
+      channel.publish(`${w.prefix}.task`, 'task.work.p2', body, { messageId: `published-${phase}`, persistent: true });
+      await channel.waitForConfirms();
+      await eventually(() => w.client.instance.ports.tasks.findRun(phase), Boolean);
+      ids.push(`published-${phase}`, ...run.tasks.map(({ key }) => `${phase}.${key}`));
+    }
 
-  await submit('before');
-  await expect(w.connect('early')).rejects.toMatchObject({
-    code: 'EARLIER_VERSION',
-    message: expect.stringMatching(/running: ann-\w+ and manager-\w+\./),
-  });
-  for (const process of fleet.toReversed()) expect(await process.stop()).toBe(0);
-  await submit('meanwhile');
-  await w.spawnManager();
-  await w.spawnAgent('ann');
-  await submit('after');
+    await submit('before');
+    await expect(w.connect('early')).rejects.toMatchObject({
+      code: 'EARLIER_VERSION',
+      message: expect.stringMatching(/running: ann-\w+ and manager-\w+\./),
+    });
+    for (const process of fleet.toReversed()) expect(await process.stop()).toBe(0);
+    await submit('meanwhile');
+    await w.spawnManager();
+    await w.spawnAgent('ann');
+    await submit('after');
 
-  const outcomes = await Promise.all(ids.map((id) => w.client.outcome(id)));
-  expect(outcomes.map(({ id, status, attempt }) => `${id} ${status} ${attempt}`)).toEqual(
-    ids.map((id) => `${id} completed ${id.endsWith('.b') ? 2 : 1}`),
-  );
-  await eventually(
-    () => audit(w.client.instance),
-    ({ findings }) => findings.length === 0,
-    { withinMs: 60_000, everyMs: 200 },
-  );
-});
+    const outcomes = await Promise.all(ids.map((id) => w.client.outcome(id)));
+    expect(outcomes.map(({ id, status, attempt }) => `${id} ${status} ${attempt}`)).toEqual(
+      ids.map((id) => `${id} completed ${id.endsWith('.b') ? 2 : 1}`),
+    );
+    await eventually(
+      () => audit(w.client.instance),
+      ({ findings }) => findings.length === 0,
+      { withinMs: 60_000, everyMs: 200 },
+    );
+  },
+);

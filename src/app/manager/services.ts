@@ -58,11 +58,11 @@ import { memoryRecorder } from '../../modules/views/overview/memory-recorder.js'
 import { serverWatch } from '../../modules/views/overview/server-watch.js';
 import type { Instance } from '../instance.js';
 import { chatDepsOf } from '../integrations.js';
+import { settingsRecorder } from '../manager-settings.js';
 import { expiredAddresses } from './expired-addresses.js';
 import { gateway } from './gateway.js';
 import { HeldMessages } from './held-messages.js';
 import { ingest } from './ingest.js';
-import { settingsRecorder } from '../manager-settings.js';
 import { unusedQueues } from './unused-queues.js';
 import { waitlistKeeper } from './waitlists.js';
 
@@ -133,7 +133,12 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     ...partitionExtender(instance),
     ...(instance.ports.redis === undefined
       ? []
-      : unlessStandIn(settingsRecorder(instance), serverWatch(instance), memoryRecorder(instance), ...lossyServerWatch(instance))),
+      : unlessStandIn(
+          settingsRecorder(instance),
+          serverWatch(instance),
+          memoryRecorder(instance),
+          ...lossyServerWatch(instance),
+        )),
     ...(MUSTER_TOPOLOGY === 'create'
       ? [agentQueues(instance), ...unlessStandIn(unusedQueues(instance), expiredAddresses(instance))]
       : []),

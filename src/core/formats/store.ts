@@ -7,7 +7,10 @@ export const ARCHIVE_FORMAT = 3;
 export const DELIVERY_FORMAT = 4;
 
 /** In this order, so that a process of this version never seems to lack the first. */
-export const formatsRead = (hasPostgres: boolean): number[] => [DELIVERY_FORMAT, ...(hasPostgres ? [ARCHIVE_FORMAT] : [])];
+export const formatsRead = (hasPostgres: boolean): number[] => [
+  DELIVERY_FORMAT,
+  ...(hasPostgres ? [ARCHIVE_FORMAT] : []),
+];
 
 export interface Reader {
   /** The name of its instance. */

@@ -215,10 +215,13 @@ export class HttpPoll implements QueueWaiter {
   #countPicks(): Promise<PickCounts> {
     const { holder, offered } = this.#deps;
     const scope = { agent: agentOf(holder), holder, capabilities: this.#available(offered) };
-    return countPicks(this.#instance, scope).then(({ counts }) => counts, (error) => {
-      this.#report('claim', error);
-      return NO_PICKS;
-    });
+    return countPicks(this.#instance, scope).then(
+      ({ counts }) => counts,
+      (error) => {
+        this.#report('claim', error);
+        return NO_PICKS;
+      },
+    );
   }
 
   #available(capabilities: readonly string[]): string[] {

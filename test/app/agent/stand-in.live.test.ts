@@ -66,7 +66,10 @@ it('warns, and does not stand in, if the agent lacks the PostgreSQL of the insta
 it("stands in only with the latest manager's own settings", async () => {
   const own = { MUSTER_CALLBACK_HOSTS: 'hooks.example.com' };
   const { instance } = await w.manager(own);
-  await eventually(() => instance.ports.overviews.managerSettings(), ({ length }) => length > 0);
+  await eventually(
+    () => instance.ports.overviews.managerSettings(),
+    ({ length }) => length > 0,
+  );
   await w.stopManagers();
   await w.join('ann', greet, {}, ON);
   await warning();

@@ -69,7 +69,8 @@ export function chunkRun({ tasks, append }: Pick<NewRun, 'tasks' | 'append'>, po
 }
 
 const keyOf = ({ id }: NewTask): string => id.slice(id.indexOf('.') + 1);
-const edgesOf = ({ dependencies }: NewTask): string[] => dependencies.map(({ rule, key }) => `${ruleLetter[rule]}:${key}`);
+const edgesOf = ({ dependencies }: NewTask): string[] =>
+  dependencies.map(({ rule, key }) => `${ruleLetter[rule]}:${key}`);
 
 /**
  * The tasks whose dependencies are stored after all others, most urgent first. A wide fan-out is released in several

@@ -39,8 +39,7 @@ export class StoreLink implements Transport {
     this.#to = wire();
     this.#from = wire();
     this.#notices = wire();
-    const random = (): number => process.chance.next();
-    const { stores, close } = world.memory.connect({ transport: this, clock: process.clock, random });
+    const { stores, close } = world.memory.connect({ transport: this, clock: process.clock });
     this.stores = stores;
     process.onDeath(() => {
       // The server cannot tell that a machine is lost, and keeps its subscriptions.
