@@ -176,11 +176,10 @@ export class RedisOverviewStore implements OverviewStore {
   }
 
   async setManagerSettings(settings: readonly string[]): Promise<void> {
-    const key = this.#keys.managerSettings;
-    await withStoreErrors<unknown>(
-      () => (settings.length === 0 ? this.#redis.del(key) : this.#redis.set(key, JSON.stringify(settings))),
-      'settings',
-    );
+    const { prefix, managerSettings: key } = this.#keys;
+    await writeAll(this.#redis, prefix, [
+      settings.length === 0 ? ['DEL', key] : ['SET', key, JSON.stringify(settings)],
+    ]);
   }
 
   countApprovals(): Promise<number> {
