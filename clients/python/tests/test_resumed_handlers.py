@@ -14,7 +14,19 @@ from urllib.parse import urlencode
 import httpx
 import pytest
 
-from muster import Agent, Client, Context, Flow, MusterError, NonRetryable, Retry, SyncContext, TaskFailed, _replays
+from muster import (
+    Agent,
+    Client,
+    Context,
+    Flow,
+    MusterError,
+    NonRetryable,
+    Retry,
+    SyncContext,
+    TaskFailed,
+    _replays,
+    _worker,
+)
 from muster.testing import World
 
 agent = Agent("shop")
@@ -423,3 +435,38 @@ def test_an_agent_with_too_many_waiting_handlers_takes_the_tasks_that_they_need(
     crowded._offers["descend"] = replace(crowded._offers["descend"], max_waiting=1)
     muster_world.start(crowded)
     assert muster_world.result(muster_world.client.submit("descend", {"depth": 2})) == 2
+
+
+def test_a_handler_joins_the_question_that_it_has_left(muster_world: World) -> None:
+    patient = Agent("patient")
+
+    @patient.capability
+    async def remind(context: Context) -> str:
+        for _ in range(3):
+            answer = asyncio.create_task(context.approve("ok", timeout=150))
+            reminder = asyncio.create_task(context.sleep("remind", 60))
+            await asyncio.wait([answer, reminder], return_when=asyncio.FIRST_COMPLETED)
+            reminder.cancel()
+            if not answer.cancel():
+                return answer.result().outcome
+        return "open"
+
+    muster_world.start(patient)
+    assert muster_world.result(muster_world.client.submit("remind")) == "expired"
+
+
+def test_a_handler_continues_although_the_slots_await_its_mutex(
+    muster_world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(_worker, "_EXCEED_AFTER", 0.1)
+    muster_world.patience = 0.2
+    narrow, mutex = Agent("narrow", concurrency=1), asyncio.Lock()
+
+    @narrow.capability
+    async def exclusive(context: Context) -> None:
+        async with mutex:
+            await context.sleep("pause", 60)
+
+    muster_world.start(narrow)
+    tasks = [muster_world.client.submit("exclusive") for _ in range(2)]
+    assert [muster_world.result(task) for task in tasks] == [None, None]

@@ -1,5 +1,5 @@
 // Two calls in one run never share a result.
-import { type Context, capability, type Flow, workflow } from 'muster';
+import { type Context, capability, type Flow, NonRetryableError, workflow } from 'muster';
 import { sleep } from '../../../src/base/time/clock.js';
 import { offer, outcome, replay, result, start, stopAgents, useManualWorld, world } from './manual-workflows.js';
 
@@ -40,6 +40,24 @@ describe('a plain handler', () => {
     expect((await outcome(id)).error?.code).toBe('INVALID_INPUT');
   });
 
+  it('is refused two concurrent approvals under one key', async () => {
+    const id = await twice(({ approval }) => Promise.all([approval('a'), approval('a')]));
+    expect((await outcome(id)).error?.code).toBe('INVALID_INPUT');
+  });
+
+  it.each<[string, (context: Context) => Promise<unknown>]>([
+    ['is still open', ({ approval }) => approval('a')],
+    ['is still open in an async function', async ({ approval }) => await approval('a')],
+  ])('joins a question that has lost a race and %s', async (_, ask) => {
+    const id = await twice(async (context, n) => {
+      if (n === 2) await sleep(world.clock, 10_000);
+      return Promise.race([ask(context), context.sleep('remind', 20_000).then(() => 'remind')]);
+    });
+    await world.advance(30_000);
+    await world.client.approve(id, { key: 'a' });
+    expect(await result(id)).toEqual(['remind', true]);
+  });
+
   it('asks again after a refusal', async () => {
     const id = await twice(({ approval }) => approval('a'));
     await world.client.refuse(id, { reason: 'not yet' });
@@ -53,6 +71,51 @@ describe('a plain handler', () => {
     const id = await twice(({ sleep, subtask }) => sleep('a', 60_000).then(() => subtask('a', 'count')));
     expect(await result(id)).toEqual([1, 2]);
     expect(world.clock.now() - began).toBeGreaterThanOrEqual(120_000);
+  });
+
+  describe('in its retry', () => {
+    const echo = (name: string) =>
+      capability(name).handle(({ to }: { to?: string }) => {
+        count += 1;
+        if (to === 'nobody') throw new NonRetryableError('There is no such account.');
+        return `${name} ${to}`;
+      });
+
+    /** Each attempt makes the next call. */
+    async function retried(...calls: ((context: Context) => Promise<unknown>)[]): Promise<unknown[]> {
+      const seen: unknown[] = [];
+      const job = capability('job').handle(async (_, context) => {
+        seen.push(await calls[seen.length]!(context).catch(() => 'failed'));
+        if (seen.length < calls.length) throw new Error('The database is down.');
+      });
+      await offer(job, echo('card'), echo('debit'));
+      await result(await start('job'));
+      return seen;
+    }
+    const pay = (by: string, to: string) => (context: Context) => context.subtask('pay', by, { to });
+    const payAll =
+      (...all: string[]) =>
+      ({ subtasks }: Context) => {
+        const inputs = all.map((to) => ({ to }));
+        return subtasks('pay', 'card', inputs);
+      };
+
+    it.each([
+      ['input', pay('card', 'bob'), 'card bob'],
+      ['capability', pay('debit', 'ann'), 'debit ann'],
+    ])('makes a subtask with another %s, and an equal one only once', async (_, other, made) => {
+      expect(await retried(pay('card', 'ann'), other, pay('card', 'ann'))).toEqual(['card ann', made, 'card ann']);
+      expect(count).toBe(2);
+    });
+
+    it('replaces a dead subtask by one with another input', async () => {
+      expect(await retried(pay('card', 'nobody'), pay('card', 'ann'))).toEqual(['failed', 'card ann']);
+    });
+
+    it('finds equal subtasks in other positions', async () => {
+      const seen = await retried(payAll('ann', 'bob'), payAll('bob', 'cid', 'bob'));
+      expect([seen[1], count]).toEqual([['card bob', 'card cid', 'card bob'], 4]);
+    });
   });
 
   it('joins a once() that is still running', async () => {

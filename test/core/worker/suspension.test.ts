@@ -228,3 +228,14 @@ it('is collected after its agent has stopped', async () => {
   // V8 does not promise to free an object in the first collection.
   expect(await eventually(isCollected, Boolean)).toBe(true);
 });
+
+it.each([500, 2000])('continues after a wait of %d ms although the slots await a mutex that it holds', async (ms) => {
+  let mutex = Promise.resolve<unknown>(undefined);
+  await start((context) => {
+    mutex = mutex.then(() => context.sleep('nap', ms));
+    return mutex;
+  });
+  const tasks = await Promise.all([1, 2, 3].map(() => world.client.submit('work')));
+  await world.advance(60_000);
+  for (const { id } of tasks) expect(await world.client.task(id)).toMatchObject({ status: 'completed' });
+});

@@ -169,6 +169,7 @@ describe('Slots', () => {
   const slots = (capacity: number, reserveP0: number) => {
     const seen: number[] = [];
     const all = new Slots({
+      clock: { after: () => () => undefined },
       capacity,
       reserveP0,
       onBusy: (busy) => seen.push(busy),

@@ -188,14 +188,21 @@ class Durable:
         """Waits for a person to decide. With `returns`, the approver must provide data of that type."""
         steps, key = self._steps, _checked(key)
         used, asked = steps.used_keys, (call_scope.get(), "question", key)
-        name = self._use("#approval 1:", "approve", key, (question, risk))
+        # A handler joins a question for which it has stopped waiting, as in a loop of reminders.
+        left = (*asked, question, risk)
+        name = str(used.pop(left, None) or self._use("#approval 1:", "approve", key, (question, risk)))
         if name not in steps.begun and steps.versions is None and used.get(asked) == "open or granted":
             raise repeated_key("approve", key)
         if before_effect.get() is None:
             used[asked] = "open or granted"
-        decision = await _waits.approve(
-            steps, name, name.removeprefix("#approval 1:"), question, risk, timeout, returns
-        )
+        try:
+            decision = await _waits.approve(
+                steps, name, name.removeprefix("#approval 1:"), question, risk, timeout, returns
+            )
+        except asyncio.CancelledError:
+            if steps.versions is None:
+                used[left] = name
+            raise
         if not decision:
             used.pop(asked, None)
         return decision

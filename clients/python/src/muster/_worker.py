@@ -27,6 +27,9 @@ _MAX_CLAIM = 100
 _WAIT = 30
 _REPORT_GRACE = 5
 _STUCK_AFTER = 1
+_EXCEED_AFTER: float = 10
+"""If no slot becomes free for this long, a handler whose wait has ended continues without one: the others may await a
+lock that it holds. The time doubles with each handler above the concurrency."""
 _CANCEL_GRACE = 30
 _RENEW_GRACE: float = 10
 _WARN_AFTER_RENEWALS = 3
@@ -108,6 +111,7 @@ class Worker:
         self._returning: deque[tuple[asyncio.Task[_End | None], asyncio.Future[None]]] = deque()
         """The suspended code that waits for a slot to resume in."""
         self._claiming: asyncio.Task[list[Mapping[str, Any]]] | None = None
+        self._excess: asyncio.TimerHandle | None = None
         self._requested = 0
         """The slots for which that claim asks."""
         self._has_claimed = False
@@ -185,12 +189,19 @@ class Worker:
 
         return regain
 
-    def _return_slots(self) -> None:
-        while self._returning and len(self._handlers) + self._requested < self._concurrency:
+    def _return_slots(self, *, exceeds: bool = False) -> None:
+        while self._returning and (exceeds or len(self._handlers) + self._requested < self._concurrency):
+            if self._excess is not None:
+                self._excess.cancel()
+                self._excess = None
             handler, has_slot = self._returning.popleft()
             if not has_slot.done() and not handler.done():
                 self._handlers.add(handler)
                 has_slot.set_result(None)
+                exceeds = False
+        if self._returning and self._excess is None:
+            delay = _EXCEED_AFTER * 2 ** max(0, len(self._handlers) - self._concurrency)
+            self._excess = asyncio.get_running_loop().call_later(delay, lambda: self._return_slots(exceeds=True))
 
     async def _claim(self, count: int, wait: float) -> list[Mapping[str, Any]]:
         holding = list({attempt.id for attempt in self._held})

@@ -90,6 +90,7 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     this.#pace = new Pace(clock, capacity, drain);
     this.prefetch = new Prefetch({ clock, capacity: capacity - reserveP0, onChange: () => this.emit('settings') });
     this.slots = new Slots({
+      clock,
       capacity,
       reserveP0,
       onBusy: (busy, priority) => {

@@ -1,8 +1,16 @@
 // An agent's slots, which limit how many handlers run concurrently. A handler that waits for other tasks lends its
 // slot, since they may need it. When its wait ends, it gets the next free slot, ahead of new tasks.
+//
+// The handlers in the slots may in turn await something that it holds, such as a mutex of the application. So if no slot
+// becomes free for a while, it continues above the capacity.
 import { PRIORITY_CLASSES, type PriorityClass } from '../../../base/priority.js';
+import type { Cancel, Clock } from '../../../base/time/clock.js';
+
+/** That while. It doubles with each handler above the capacity, since the slots may merely have long tasks. */
+const EXCEED_AFTER_MS = 10_000;
 
 export interface SlotsDeps {
+  readonly clock: Pick<Clock, 'after'>;
   /** How many handlers may run concurrently, and how many of these slots are reserved for P0. */
   readonly capacity: number;
   readonly reserveP0: number;
@@ -41,6 +49,7 @@ export class Slots {
   #busy = 0;
   #busyBelowP0 = 0;
   #lent = 0;
+  #cancelExcess: Cancel | undefined;
 
   constructor(deps: SlotsDeps) {
     this.#deps = deps;
@@ -76,7 +85,7 @@ export class Slots {
   freeFor(priority: PriorityClass): number {
     const { capacity, reserveP0 } = this.#deps;
     const free = capacity - this.#busy;
-    return priority === 0 ? free : Math.min(free, capacity - reserveP0 - this.#busyBelowP0);
+    return Math.max(0, priority === 0 ? free : Math.min(free, capacity - reserveP0 - this.#busyBelowP0));
   }
 
   /** Whether a running task of this class has a reserved slot, so that its end frees none for other classes. */
@@ -124,14 +133,17 @@ export class Slots {
             waiters.delete(grant);
             back = undefined;
             stopWaiting = () => undefined;
+            if (!this.isWantedBack) this.#restartExcess();
             resolve();
           };
           const grant = (): void => {
             regain(priority);
             resume();
+            this.#restartExcess();
           };
           waiters.add(grant);
           stopWaiting = resume;
+          if (this.#cancelExcess === undefined) this.#restartExcess();
         });
         return back;
       },
@@ -155,6 +167,19 @@ export class Slots {
       },
     };
     return slot;
+  }
+
+  #restartExcess(): void {
+    const { clock, capacity } = this.#deps;
+    this.#cancelExcess?.();
+    this.#cancelExcess = undefined;
+    if (!this.isWantedBack) return;
+    const grantFirst = (): void =>
+      this.#waiters
+        .find(({ size }) => size > 0)!
+        .values()
+        .next().value!();
+    this.#cancelExcess = clock.after(EXCEED_AFTER_MS * 2 ** Math.max(0, this.#busy - capacity), grantFirst);
   }
 
   #release(priority: PriorityClass): void {

@@ -29,6 +29,7 @@ import type {
   ResultOptions,
   SubtaskOptions,
 } from './step-options.js';
+import { SubtaskNames } from './subtask-names.js';
 import { decodeValue, type Stored } from './values.js';
 import {
   approvalStep,
@@ -55,6 +56,16 @@ export interface ContextStepsDeps {
   readonly pass?: () => object | undefined;
   /** True for a plain handler, whose calls may differ in every run. */
   readonly mayVary?: () => boolean;
+  /** See Host.isResident. Other code runs again after a mere wait, and must then find its subtasks by their keys. */
+  readonly isResident?: () => boolean;
+}
+
+interface Question {
+  /** The key and the name of its step. */
+  readonly key: string;
+  readonly name: string;
+  /** 'denied' includes an expiry. */
+  state: 'open' | 'granted' | 'denied';
 }
 
 /** What one execution of some code has done with its keys. */
@@ -62,11 +73,15 @@ interface Uses {
   readonly repetitions: Map<string, Repetitions>;
   /** The digest of the first call's arguments. */
   readonly digests: Map<string, string>;
-  /** The questions that have been asked. true: the last such request was denied, or has expired. */
-  readonly questions: Map<string, boolean>;
+  /** By digest: how many such subtasks the code has asked for. */
+  readonly subtasks: Map<string, number>;
+  /** The last request for each question that has been asked. */
+  readonly questions: Map<string, Question>;
   /** By key of once(): the keys of its calls that have failed, and have not been tried again. */
   readonly failedKeys: Map<string, string[]>;
 }
+
+type SubtaskId = Pick<TaskStep<unknown>, 'name' | 'digest'>;
 
 const MAX_KEY = 100;
 
@@ -80,6 +95,7 @@ export class ContextSteps {
   readonly #failedEffects = new Map<string, number>();
   /** By pass, and then by method and key. */
   readonly #uses = new WeakMap<object, Uses>();
+  #subtaskNames: SubtaskNames | undefined;
   #outcomeReads = 0;
 
   constructor(deps: ContextStepsDeps) {
@@ -90,8 +106,14 @@ export class ContextSteps {
     return beginExposed(this.#deps.engine, () => {
       const given = this.#key(key);
       const args = [namedBy(capability).name, input];
-      const own = isOfLibrary(options) ? given : this.#use('subtask', given, `#task:${given}`, args);
-      return this.#subtask(`#task:${own}`, capability, input, withStep(options, fitted(key, MAX_KEY)));
+      const id = isOfLibrary(options)
+        ? { name: `#task:${given}` }
+        : this.#identify(
+            this.#use('subtask', given, `#task:${given}`, args),
+            ['subtask', given, args],
+            (key) => `#task:${key}`,
+          );
+      return this.#subtask(id, capability, input, withStep(options, fitted(key, MAX_KEY)));
     });
   }
 
@@ -106,9 +128,14 @@ export class ContextSteps {
     const group = {};
     const given = this.#key(key);
     const own = this.#use('subtasks', given, `#tasks:${given}/0`, [namedBy(capability).name, inputs]);
-    const steps = inputs.map((input, i) =>
-      this.#subtask(`#tasks:${own}/${i}`, capability, input, withStep(options, fitted(key, MAX_KEY), i + 1)),
-    );
+    const steps = inputs.map((input, i) => {
+      const id = this.#identify(
+        own,
+        ['subtasks', given, namedBy(capability).name, input],
+        (key) => `#tasks:${key}/${i}`,
+      );
+      return this.#subtask(id, capability, input, withStep(options, fitted(key, MAX_KEY), i + 1));
+    });
     const results = Promise.all(steps.map((step) => engine.begin({ ...step, group })));
     return engine.expose(
       results,
@@ -116,12 +143,29 @@ export class ContextSteps {
     );
   }
 
-  #subtask(name: string, capability: string | Named, input: unknown, options: SubtaskOptions = {}): TaskStep<unknown> {
+  /** See subtask-names.ts. `own`: the result of #use(). `call`: all that equal calls have in common. */
+  #identify(own: string, call: unknown, nameOf: (key: string) => string): SubtaskId {
+    if (!this.#deps.isResident?.() || this.#isShared(nameOf(own))) return { name: nameOf(own) };
+    const { subtasks } = this.#ownUses;
+    const digest = digestOfArguments(call);
+    const earlier = subtasks.get(digest) ?? 0;
+    subtasks.set(digest, earlier + 1);
+    this.#subtaskNames ??= new SubtaskNames(this.#deps.engine.progress.digests);
+    return { name: this.#subtaskNames.of(digest, earlier, own, nameOf), digest };
+  }
+
+  #subtask(
+    { name, digest }: SubtaskId,
+    capability: string | Named,
+    input: unknown,
+    options: SubtaskOptions = {},
+  ): TaskStep<unknown> {
     const { id, client } = this.#deps;
     const named = namedBy(capability);
     return {
       kind: 'task',
       name,
+      digest,
       submits: { capability: named.name, input },
       target: { key: `${id}/${name}`, create: submission(client, named, input, options) },
       end: (outcome) => taskEnd(outcome, named, (failed) => taskFailure(failed, options.step)),
@@ -192,6 +236,7 @@ export class ContextSteps {
     return this.#uses.getOrInsertComputed(this.#deps.pass?.() ?? this, () => ({
       repetitions: new Map(),
       digests: new Map(),
+      subtasks: new Map(),
       questions: new Map(),
       failedKeys: new Map(),
     }));
@@ -214,24 +259,36 @@ export class ContextSteps {
     return entry !== undefined && entry.single !== true;
   }
 
-  /** An equal question under the same key is asked again under a numbered key, so that it needs its own answer. */
   #question<T>(step: ApprovalStep<T>, options: unknown): ApprovalStep<T> {
-    const { key } = step;
-    const { questions, repetitions } = this.#ownUses;
-    const question = `${key} ${canonical(step.asked)}`;
-    const wasDenied = questions.get(question);
-    const number = (this.#requests.get(key)?.asked.indexOf(canonical(step.asked)) ?? 0) + 1;
-    const isRepeated =
-      wasDenied !== undefined && !isOfLibrary(options) && !this.#isShared(`#approval ${number}:${key}`);
-    if (isRepeated && !wasDenied && this.#deps.mayVary?.()) throw repeatedKey('approval', key);
-    const keys = repetitions.getOrInsertComputed('approval', () => new Repetitions());
-    const own = isRepeated || !keys.has(key) ? keys.next(key, MAX_KEY) : key;
-    questions.set(question, false);
+    const { questions } = this.#ownUses;
+    const id = `${step.key} ${canonical(step.asked)}`;
+    const last = questions.get(id);
+    const key = last !== undefined && this.#mayJoin(last) ? last.key : this.#questionKey(step, last, options);
+    const request = this.#request({ ...step, key });
+    const question: Question = { key, name: request.name, state: 'open' };
+    questions.set(id, question);
     const read: typeof step.read = (entry) => {
-      questions.set(question, entry.output !== true && entry.decision?.outcome !== 'approved');
-      return step.read(entry);
+      question.state = entry.output === true || entry.decision?.outcome === 'approved' ? 'granted' : 'denied';
+      return request.read(entry);
     };
-    return this.#request({ ...step, key: own, read });
+    return { ...request, read };
+  }
+
+  /** A plain handler may join its open question. Calls that begin together are two questions. */
+  #mayJoin({ name, state }: Question): boolean {
+    const { engine, mayVary } = this.#deps;
+    return mayVary?.() === true && state === 'open' && engine.progress.knows(name);
+  }
+
+  /** An equal question under the same key is asked again under a numbered key, so that it needs its own answer. */
+  #questionKey(step: ApprovalStep<unknown>, last: Question | undefined, options: unknown): string {
+    const { key } = step;
+    const { repetitions } = this.#ownUses;
+    const number = (this.#requests.get(key)?.asked.indexOf(canonical(step.asked)) ?? 0) + 1;
+    const isRepeated = last !== undefined && !isOfLibrary(options) && !this.#isShared(`#approval ${number}:${key}`);
+    if (isRepeated && last.state !== 'denied' && this.#deps.mayVary?.()) throw repeatedKey('approval', key);
+    const keys = repetitions.getOrInsertComputed('approval', () => new Repetitions());
+    return isRepeated || !keys.has(key) ? keys.next(key, MAX_KEY) : key;
   }
 
   /** Another question or risk under the same key is another step. */

@@ -84,6 +84,7 @@ export class Registrar {
       at,
       ...(until !== undefined && { until: Math.ceil(until) }),
       ...terms,
+      ...(step.kind === 'task' && step.digest !== undefined && { digest: step.digest }),
       ...(step.undo !== undefined && { undo: true }),
     };
     const repeat: Entry[] = history.progress.steps.has(name)

@@ -103,6 +103,8 @@ export interface TaskStep<T> extends TimedStep<T> {
   readonly group?: object | undefined;
   /** For a check or a rehearsal. `isDeferred`: an HTTP agent has not sent the input. */
   readonly submits?: { readonly capability: string; readonly input: unknown; readonly isDeferred?: boolean };
+  /** See WaitEntry.digest. */
+  readonly digest?: string | undefined;
   end(outcome: TaskOutcome): StepEnd;
 }
 

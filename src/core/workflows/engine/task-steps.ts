@@ -92,6 +92,7 @@ export class TaskSteps {
       message,
       scopedKey: (key) => execution.scopedKey(key),
       mayVary: () => this.workflow === undefined,
+      isResident: () => this.host.isResident,
       pass: () => this.host.calls.node ?? this.host.calls.pass,
     });
     this.#open = { execution, steps, handOffs: new HandOffs(this.host, execution) };

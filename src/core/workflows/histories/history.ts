@@ -117,6 +117,8 @@ export interface WaitEntry {
   /** For an approval: how many answers in a row were dropped because the code then asked another question. */
   readonly changes?: number;
   readonly undo?: true | undefined;
+  /** For a subtask of a plain handler: a digest of its key, capability and input. */
+  readonly digest?: string;
   /** See StepEntry.single. */
   readonly single?: true;
   /** The code of another step began it. */

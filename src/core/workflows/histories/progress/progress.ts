@@ -42,6 +42,8 @@ export class Progress {
   readonly retries = new Map<string, RetryEntry>();
   /** Format 1: the saved values of steps in progress, by key. */
   readonly begun = new Map<string, Numbered<{ readonly output: unknown }>>();
+  /** See WaitEntry.digest. By step, even if that has ended or is repeated, since it keeps its task. */
+  readonly digests = new Map<string, string>();
   readonly messages = new Messages();
   readonly repeats = new Repeats(this.steps);
   readonly compensation = new Compensation();
@@ -91,6 +93,7 @@ export class Progress {
         this.waits.set(entry.step, { ...withEnd(entry), number });
         this.code.owners.add(entry.step, entry.for);
         if (entry.role !== undefined) this.#roles.set(entry.step, entry.role);
+        if (entry.digest !== undefined) this.digests.set(entry.step, entry.digest);
         if (entry.identity !== undefined) this.code.starts.set(entry.step, this.waits.get(entry.step)!);
         if (entry.for !== 'step') this.times.progressedAt = Math.max(entry.at, storedAt);
         if (entry.for === 'approval') this.messages.requested.add(entry.target!);
