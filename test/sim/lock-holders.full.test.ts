@@ -120,12 +120,8 @@ describe.each([
   ['a limit, locks and an order key', 'plain', { limits: ['gpu'], locks: [LOCK], orderKey: 'chat' }],
   ['context.lock()', 'locking', {}],
   ['a section of a workflow', 'durable', {}],
-])('a handler with %s that is cancelled after 1 s', (what, name, options) => {
-  const hasLock = /lock|section/.test(what);
-  it.each([
-    [10_000, 10_000],
-    [100_000, hasLock ? 100_000 : 31_000],
-  ] as const)('works for %i ms and excludes the next until %i', async (ms, until) => {
+])('a handler with %s that is cancelled after 1 s', (_, name, options) => {
+  it.each([10_000, 100_000])('excludes the next while it works for %i ms', async (ms) => {
     const world = await ManualWorld.open();
     const { client } = world;
     const code = gauge(world);
@@ -141,8 +137,8 @@ describe.each([
     await world.advance(1000);
     await world.until(client.cancel(first));
     await world.until(client.result(await client.submit(name, {}, options)));
-    expect(code.starts[1]! - code.starts[0]!).toBeGreaterThanOrEqual(until - 10);
-    expect(code.starts[1]! - code.starts[0]!).toBeLessThan(until + 1500);
+    expect(code.starts[1]! - code.starts[0]!).toBeGreaterThanOrEqual(ms - 10);
+    expect(code.starts[1]! - code.starts[0]!).toBeLessThan(ms + 1500);
     await world.until(running.stop());
     await world.close();
   });

@@ -317,7 +317,7 @@ def test_an_async_client_serves_successive_event_loops(muster_world: World) -> N
     assert len(payments) == 4
 
 
-def test_code_runs_again_after_every_wait_however_short(muster_world: World) -> None:
+def test_only_a_workflow_runs_again_after_every_wait_however_short(muster_world: World) -> None:
     agent = Agent("desk")
     starts: list[str] = []
 
@@ -349,7 +349,7 @@ def test_code_runs_again_after_every_wait_however_short(muster_world: World) -> 
     task = client.submit("as_workflow")
     client.send_event(task, "sent")
     assert len({1, *client.result(task)}) == 5
-    assert client.result(client.submit("as_handler")) >= 3
+    assert client.result(client.submit("as_handler")) == 1
 
 
 @pytest.mark.parametrize("way", ["step", "result", "input"])

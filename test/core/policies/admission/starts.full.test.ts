@@ -332,7 +332,7 @@ describe('a handler that ignores its timeout', () => {
   it.each<[SubmitOptions, number, number]>([
     [{}, 12_000, 12_000],
     [{ limits: ['none'], locks: ['db:a'] }, 12_000, 12_000],
-    [{}, 50_000, 31_000],
+    [{}, 50_000, 50_000],
   ])('with %j and %i ms of work keeps the next task out for %i ms', async (options, ms, gap) => {
     await world.client.limits.set('model', { concurrency: 1 });
     await join({ work: (name) => work(name, ms) }, { concurrency: 4 });
