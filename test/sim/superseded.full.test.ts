@@ -499,11 +499,12 @@ describe.each(['step', 'client'])('a parent that learns of a failure through its
         await mayRead.promise;
         return context.client.result(card);
       };
-      const late = capability('late').handle((_, context) =>
-        pay(context).catch(() => {
-          paid.push('debit 10');
-        }),
-      );
+      const payOrDebit = (context: Context) => pay(context).catch(() => void paid.push('debit 10'));
+      // A pause keeps a workflow from reading the failure, but no handler that waits in memory.
+      const late =
+        kind === 'step'
+          ? workflow('late', (_, flow) => payOrDebit(flow.context))
+          : capability('late').handle((_, context) => payOrDebit(context));
       const worker = await agent('late', late).start(world.client);
       const order = await world.client.submit('late', {}, ONCE);
       await world.advance(50_000);
