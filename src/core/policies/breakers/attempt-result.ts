@@ -27,12 +27,31 @@ export function breakerResult(
   return isDeliberate ? ['succeeded'] : ['failed', end.error];
 }
 
+/**
+ * A deliberate failure may have preceded every call, so it closes no breaker. A suspension does, because the task may
+ * end only after days. The outage then continues until there is evidence (probed.lua).
+ */
+export const probeResult = (end: AttemptEnd | 'abandoned', [result, error]: CountedResult): CountedResult =>
+  result === 'succeeded' && end !== 'abandoned' && end.kind === 'failed' ? ['released'] : [result, error];
+
+export interface CountedAttempt {
+  readonly id: string;
+  readonly durationMs: number;
+  /** Includes the earlier attempts whose work it has continued. */
+  readonly runMs: number;
+}
+
 /** `call`: the call under a breaker with which the attempt has failed. Its own breaker opens for that outage. */
-export function sourceOf(id: string, ms: number, end: AttemptEnd | 'abandoned', call: BreakerCall | undefined): Source {
+export function sourceOf(
+  { id, durationMs, runMs }: CountedAttempt,
+  end: AttemptEnd | 'abandoned',
+  call: BreakerCall | undefined,
+): Source {
   const hasFailed = end !== 'abandoned' && 'error' in end;
+  const hasCompleted = end !== 'abandoned' && end.kind === 'returned';
   const suggestsOutage =
     hasFailed && (end.kind === 'timed_out' || (call === undefined && isUnavailable(end.error, end)));
-  return { id, ms, suggestsOutage };
+  return { id, ms: durationMs, suggestsOutage, evidenceMs: hasCompleted ? runMs : undefined };
 }
 
 /**

@@ -207,7 +207,8 @@ export class Breakers {
   async countCall(circuit: Circuit, { result, error, ms, isRejected, caller }: EndedCall): Promise<void> {
     if (result === 'released') return;
     if (error !== undefined && caller !== undefined && circuit.isRepeat(caller.id, caller.attempt)) return;
-    await circuit.count(error, { id: caller?.id ?? `#${++this.#calls}`, ms, suggestsOutage: !isRejected });
+    const id = caller?.id ?? `#${++this.#calls}`;
+    await circuit.count(error, { id, ms, suggestsOutage: !isRejected, evidenceMs: ms });
   }
 
   /** Reserves the fleet's single probe until the probe ends. Resolves to undefined if no probe is allowed now. */

@@ -43,6 +43,8 @@ export interface Source {
   readonly ms: number;
   /** Its failure suggests that a service is down, so that a few of them in a row open the breaker. */
   readonly suggestsOutage: boolean;
+  /** Set if its success shows that the service works (outage.ts): how long ago that work began. */
+  readonly evidenceMs?: number | undefined;
 }
 
 /** Counts that have not been reported yet. */
@@ -92,7 +94,7 @@ export class Circuit {
     return this.#opossum.closed;
   }
 
-  /** The latest success, which may end an outage. */
+  /** The latest success that is evidence, and so may end an outage. */
   get success(): Success | undefined {
     const ago = (time: number): number => Math.round(this.deps.clock.monotonic() - time);
     return this.#success && { beganAgo: ago(this.#success.beganAt), endedAgo: ago(this.#success.endedAt) };
@@ -136,7 +138,7 @@ export class Circuit {
       this.#last ??= new LastAttempts(this.deps.rules);
       this.#last.add(source.id, error !== undefined);
     }
-    if (error === undefined) return this.#countSuccess(source?.ms ?? 0);
+    if (error === undefined) return this.#countSuccess(source?.evidenceMs);
     if (source?.suggestsOutage === true && !this.#failedTasks.has(source.id, DAY_MS)) {
       this.#inARow += 1;
       const beganAt = this.deps.clock.monotonic() - source.ms;
@@ -173,9 +175,10 @@ export class Circuit {
   }
 
   /** Updates the window directly, without the promises of a call: successes are frequent. */
-  #countSuccess(ms: number): void {
+  #countSuccess(evidenceMs: number | undefined): void {
     const endedAt = this.deps.clock.monotonic();
-    this.#success = { beganAt: Math.max(endedAt - ms, this.#success?.beganAt ?? -Infinity), endedAt };
+    if (evidenceMs !== undefined)
+      this.#success = { beganAt: Math.max(endedAt - evidenceMs, this.#success?.beganAt ?? -Infinity), endedAt };
     this.#inARow = 0;
     this.#opossum.emit('fire', []);
     this.#opossum.emit('success', undefined, 0);

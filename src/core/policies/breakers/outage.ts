@@ -5,8 +5,12 @@
 // outage begins when a task first finds the service unavailable, and ends when a call that began no earlier succeeds
 // (outage.lua). It also lasts while one of the task's breakers is open, so probes are free.
 //
-// The service is that of the `context.breaker()` call that failed, or else the task's capability. The attempts of every
-// kind of agent pass through excuse().
+// The service is that of the `context.breaker()` call that failed, or else the task's capability. In that case nobody
+// knows when, or whether, a task has called the service. So only a task that has completed, and whose whole run began no
+// earlier than the outage, shows that the service works. A deliberate failure, a suspension or a request does not. The
+// run of a task that has been suspended may have begun as early as its submission.
+//
+// The attempts of every kind of agent pass through excuse().
 
 import { advisedMs, DEFAULT_MAX_OUTAGE_MS } from '../../../base/async/retry.js';
 import type { BreakerCall } from '../../../base/errors/retry-advice.js';

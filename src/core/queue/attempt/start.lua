@@ -39,8 +39,9 @@ end
 -- @hook started(id, task, holder, token, unsaved, note) return token, unsaved, note
 
 -- -> '<attempt> <token> <failed attempts> <max attempts> <ms spent ready> <deadline | 0>', then ' 1' if it has chunks,
---   then ' o' if it has failed in an outage, then '@' and its TASK.defaults if it has that, then the note of the
---   policies, which starts with ';', then its mark if it is untrusted.
+--   then ' o' if it has failed in an outage, then ' s' and the ms since its submission if it has been suspended, then
+--   '@' and its TASK.defaults if it has that, then the note of the policies, which starts with ';', then its mark if it
+--   is untrusted.
 -- Parsed by `grant` in task/answers.ts. A string costs Redis and its client less than a list.
 local function begin_attempt(id, task, holder, unsaved)
   local key = KEY.task(id)
@@ -92,6 +93,7 @@ local function begin_attempt(id, task, holder, unsaved)
     .. (task.deadline_at or '0')
     .. (task.emitted and ' 1' or '')
     .. (task.outage and ' o' or '')
+    .. (task.suspensions and ' s' .. digits(math.max(0, now - (tonumber(task.submitted_at) or 0))) or '')
     .. (task.defaults and '@' .. task.defaults or '')
     .. note
     .. (task.untrusted or '')

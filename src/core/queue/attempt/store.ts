@@ -156,6 +156,8 @@ export interface RunningAttempt
     'id' | 'capability' | 'attempt' | 'token' | 'holder' | 'failedAttempts' | 'maxAttempts' | 'body'
   > {
   readonly startedAt?: string | undefined;
+  /** Set if an earlier attempt was suspended. */
+  readonly submittedAt?: string | undefined;
   readonly root?: string | undefined;
   /** The limits of the task. An agent without Redis may be untrusted, so it can pause no others. */
   readonly pausable?: readonly string[];

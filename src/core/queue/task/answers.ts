@@ -16,7 +16,7 @@ type EndedReply = [id: string, capability: string, state: 'dead' | 'cancelled', 
 type AssignedReply = [...ReadyReply, holder: string, grant: GrantReply];
 /** The result of `begin_attempt` in start.lua, which documents its parts. */
 export type GrantReply = string;
-const GRANT = /^(\S+) (\S+) (\S+) (\S+) (\S+) ([^ @;{]+)( 1)?( o)?(?:@(\d))?(?:;([^{]*))?(\{.*)?$/s;
+const GRANT = /^(\S+) (\S+) (\S+) (\S+) (\S+) ([^ @;{]+)( 1)?( o)?(?: s(\d+))?(?:@(\d))?(?:;([^{]*))?(\{.*)?$/s;
 
 /** Per-task results are built field by field, because an object spread takes ten times as long. */
 export type Building<T> = { -readonly [Field in keyof T]: T[Field] };
@@ -77,7 +77,7 @@ export function releasedTasks([ready, ended, more]: Released): SettleAnswer {
 }
 
 export function grant(id: string, reply: GrantReply): Grant {
-  const [, attempt, token, failed, max, waitedMs, deadlineAt, emitted, outage, level, limits, mark] =
+  const [, attempt, token, failed, max, waitedMs, deadlineAt, emitted, outage, ageMs, level, limits, mark] =
     GRANT.exec(reply)!;
   const granted: Building<Grant> = {
     id,
@@ -91,6 +91,7 @@ export function grant(id: string, reply: GrantReply): Grant {
   if (level === '1') granted.defaults = '0.3';
   if (emitted !== undefined) granted.emitted = true;
   if (outage !== undefined) granted.hasMetOutage = true;
+  if (ageMs !== undefined) granted.ageMs = Number(ageMs);
   if (limits !== undefined) granted.limits = limits.split(',');
   if (mark !== undefined) granted.untrusted = JSON.parse(mark);
   return granted;

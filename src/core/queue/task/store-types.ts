@@ -56,6 +56,8 @@ export interface Grant {
   readonly maxAttempts: number;
   /** Further attempts have failed in an outage, and do not count. */
   readonly hasMetOutage?: true;
+  /** The time since its submission, if an earlier attempt was suspended. */
+  readonly ageMs?: number;
   readonly waitedMs: number;
   /** Unix ms. May differ from the message, because a redrive removes an expired deadline. */
   readonly deadlineAt?: number;

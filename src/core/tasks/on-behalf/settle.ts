@@ -7,7 +7,7 @@ import { inBackground } from '../../../base/async/service.js';
 import { agentOf, BUS_ONLY, keepsStoreConnection } from '../../../base/instances.js';
 import { toPriority } from '../../../base/priority.js';
 import type { CoreInstance } from '../../instance.js';
-import { breakerResult, isRepeat, sourceOf } from '../../policies/breakers/attempt-result.js';
+import { breakerResult, type CountedAttempt, isRepeat, probeResult, sourceOf } from '../../policies/breakers/attempt-result.js';
 import {
   type AgentCapability,
   breakerRulesWith,
@@ -32,10 +32,8 @@ export type RetryPolicyOf = (capability: string, holder: string) => RetryPolicy 
 
 /** Records a settled attempt of `holder` for the circuit breakers. */
 export type OnSettled = (
-  attempt: {
-    readonly id: string;
+  attempt: CountedAttempt & {
     readonly capability: string;
-    readonly durationMs: number;
     readonly tenant?: string | undefined;
     readonly policy?: RetryPolicy;
     readonly token: number;
@@ -74,6 +72,7 @@ export async function heldAttempt(
     maxAttempts,
     body,
     startedAt,
+    submittedAt: task.suspensions ? task.submitted_at : undefined,
     root: task.root,
     pausable: task.limits ?? [],
   };
@@ -85,7 +84,7 @@ export async function settleFor(
   held: RunningAttempt,
   end: AttemptEnd,
 ): Promise<'settled' | 'stale'> {
-  const { capability, holder, startedAt } = held;
+  const { capability, holder, startedAt, submittedAt } = held;
   const began = startedAt === undefined ? undefined : Date.parse(startedAt);
   const message = JSON.parse(held.body) as TaskMessage;
   const ended: EndedAttempt = {
@@ -109,6 +108,7 @@ export async function settleFor(
     const facts = {
       tenant: message.tenant,
       durationMs: ended.durationMs,
+      runMs: submittedAt === undefined ? ended.durationMs : deps.clock.now() - Date.parse(submittedAt),
       isCompensation: isCompensation(held.id, message.parameters),
       policy: policyOf(ended),
     };
@@ -184,11 +184,12 @@ async function judge(instance: CoreInstance, ...[attempt, holder, end]: Paramete
   if (limits !== false) breakers.latest.record(of, result, true);
   const history = result === 'failed' ? await ports.tasks.history(id) : [];
   // A compensation is no probe, and its success does not show that the workflow itself works.
-  if (attempt.isCompensation ? result !== 'failed' : await wasProbe(instance, { ...of, holder, token }, judgement))
+  const ofProbe = probeResult(end, judgement);
+  if (attempt.isCompensation ? result !== 'failed' : await wasProbe(instance, { ...of, holder, token }, ofProbe))
     return;
   if (result === 'released' || limits === false) return;
   if (error !== undefined && isRepeat(history, breakerRulesWith(breakers.rules, limits).windowMs, ignore)) return;
-  count(breakers, of, limits, error, sourceOf(id, attempt.durationMs, end, reportedCall(end)));
+  count(breakers, of, limits, error, sourceOf(attempt, end, reportedCall(end)));
 }
 
 /** The name under which an attempt of an HTTP agent reserves probes, so that any process can report their result. */

@@ -129,6 +129,7 @@ export class Attempt implements Context, Host {
   resumesFromRecords = false;
   /** Set by the executor. */
   caching: Caching | undefined;
+  readonly #runBeganAt: number;
   readonly #deps: AttemptDeps;
   readonly #offered: OfferedTask;
   readonly #task: ClaimedTask;
@@ -163,6 +164,7 @@ export class Attempt implements Context, Host {
     this.traceparent = task.traceparent;
     this.priority = toPriority(task.message.priority);
     this.startedAt = deps.clock.monotonic();
+    this.#runBeganAt = this.startedAt - (grant.ageMs ?? 0);
     this.lockHolder = lifetime.lockHolder;
   }
 
@@ -881,5 +883,10 @@ export class Attempt implements Context, Host {
 
   get durationMs(): number {
     return this.#deps.clock.monotonic() - this.startedAt;
+  }
+
+  /** At least the time since the work began that this attempt continues. */
+  get runMs(): number {
+    return this.#deps.clock.monotonic() - this.#runBeganAt;
   }
 }

@@ -9,7 +9,7 @@ import { inBackground, repeat, reportFailure, type Service } from '../../../base
 import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
 import { AttemptCalls, type CallingContext } from '../../policies/breakers/attempt-calls.js';
-import { breakerResult, sourceOf } from '../../policies/breakers/attempt-result.js';
+import { breakerResult, type CountedAttempt, probeResult, sourceOf } from '../../policies/breakers/attempt-result.js';
 import {
   breakerRulesWith,
   count,
@@ -240,12 +240,12 @@ export class OpenCapabilities {
     const probes = this.#probes.get(id);
     if (probes !== undefined) {
       this.#probes.delete(id);
-      for (const probe of probes) void probe.end(result, error);
+      for (const probe of probes) void probe.end(...probeResult(end, [result, error]));
       return;
     }
     if (result === 'released' || breaker === false) return;
     if (error !== undefined && state.failures.has(id, breakerRulesWith(breakers.rules, breaker).windowMs)) return;
-    count(breakers, scope, breaker, error, sourceOf(id, attempt.durationMs, end, AttemptCalls.causeOf(attempt, end)));
+    count(breakers, scope, breaker, error, sourceOf(attempt, end, AttemptCalls.causeOf(attempt, end)));
   }
 
   stop(): void {
@@ -257,6 +257,7 @@ export class OpenCapabilities {
 }
 
 type Ended = CallingContext &
-  Pick<EndedAttempt, 'capability' | 'message' | 'durationMs'> & { readonly timeoutMs: number | undefined };
+  CountedAttempt &
+  Pick<EndedAttempt, 'capability' | 'message'> & { readonly timeoutMs: number | undefined };
 
 const refusing = (offer: Offer, refusal: Error): CheckedOffer => ({ ...offer, refusal });

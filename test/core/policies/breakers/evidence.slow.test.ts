@@ -1,0 +1,77 @@
+// What shows that a service works, and which tasks an outage must spare. See outages.slow.test.ts for the plain cases.
+import { capability, NonRetryableError, workflow } from 'muster';
+import { storeReader } from '../../../../src/app/stores.js';
+import { FleetReader } from '../../../../src/modules/views/overview/read.js';
+import { overviewOf } from '../../../../src/modules/views/overview/rules.js';
+import { type Input, MINUTE, OutageWorld, WAYS, type Way } from './outage-world.js';
+
+let fleet: OutageWorld;
+beforeEach(async () => {
+  fleet = await OutageWorld.open();
+});
+afterEach(() => fleet.close());
+
+const task = (id: string) => fleet.world.client.task(id);
+const call = (input: unknown) => fleet.call(input as Input);
+
+/** Submits a task every ten seconds. */
+async function trickle(count: number, n = 1): Promise<string[]> {
+  const ids = [];
+  while (ids.length < count) {
+    ids.push(await fleet.submit({ n }));
+    await fleet.world.advance(10_000);
+  }
+  return ids;
+}
+
+describe('without context.breaker()', () => {
+  it.each([1, 9])('tasks that refuse their input do not end the outage of %i others', async (count) => {
+    fleet.isDown = (ms) => ms < 2 * MINUTE;
+    await fleet.join(
+      capability('open-pr').handle((input) =>
+        (input as unknown as Input).n < 0 ? Promise.reject(new NonRetryableError('no branch')) : call(input),
+      ),
+    );
+    const ids = await fleet.submitMany(count);
+    await trickle(11, -1);
+    const states = (await fleet.world.client.instance.ports.breakers.list()).map(({ state }) => state?.state);
+    expect(states).not.toContain('closed');
+    expect(await fleet.ends(ids)).toEqual({ completed: count });
+  });
+
+  const callAfterSleep = workflow('open-pr', async (input, flow) => {
+    await flow.step('prepare', () => 1);
+    await flow.sleep('wait', 5000);
+    await flow.step('open', () => call(input));
+  });
+  const sleepAfterCall = workflow('open-pr', async (input, flow) => {
+    await flow.step('open', () => call(input));
+    await flow.sleep('wait', (input as unknown as Input).n * 5000);
+  });
+
+  it('workflows that suspend do not end an outage', async () => {
+    fleet.isDown = (ms) => ms < 3 * MINUTE;
+    await fleet.join(callAfterSleep);
+    const ids = await trickle(17);
+    expect(await Promise.all(ids.map(task))).toMatchObject(ids.map(() => ({ failed_attempts: 0 })));
+    expect(await fleet.ends(ids)).toEqual({ completed: 17 });
+  });
+
+  it('older workflows that wake and complete do not end an outage', async () => {
+    fleet.isDown = (ms) => ms > 2000 && ms < 2 * MINUTE;
+    await fleet.join(sleepAfterCall);
+    await fleet.submitMany(12);
+    await fleet.world.advance(3000);
+    expect(await fleet.ends([await fleet.submit({ n: 1 })])).toEqual({ completed: 1 });
+  });
+
+  it.each([
+    ['before', sleepAfterCall],
+    ['after', callAfterSleep],
+  ])('a bad input dies beside healthy workflows that call %s a sleep', async (_, offer) => {
+    await fleet.join(offer);
+    const id = await fleet.submit({ n: 1, isPoison: true });
+    await trickle(3);
+    expect(await fleet.ends([id], MINUTE)).toEqual({ dead: 1 });
+  });
+});
