@@ -157,6 +157,19 @@ it('compensates with retries of `undo`, although that task does not match the sc
   for (let sent = 0; sent < 2; sent++) expect(await report(failure, { output: null })).toEqual({ undone: ['book'] });
 });
 
+it('defers a compensation whose undo meets an outage', async () => {
+  const workflow = held.id;
+  const undoable = { ...book, undo: true };
+  const [{ ticket }] = (await turn(1, { steps: [undoable] })).run;
+  await turn(2, { steps: [{ ...undoable, ticket, outcome: { output: 7 } }] });
+  await ann.say('fail', held, { ...failure, retryable: false });
+  held = await ann.one();
+  const outcome = { error: { code: 'ConnectError', message: 'refused' }, classes: ['CONNECT_ERROR', 'OUTAGE'] };
+  const outcomes = Array(3).fill({ action: 'undo', name: 'book', outcome });
+  await post('undo', { workflow, versions: ['1'], steps: [{ name: 'book' }], outcomes });
+  expect(await client.task(held.id)).toMatchObject({ failed_attempts: 0, error: { code: 'OUTAGE_WAIT' } });
+});
+
 it('after a cancellation, records a running step only for the process and the attempt that began it', async () => {
   const { agent: instance } = (await client.task(held.id))!;
   const undoable = { ...book, undo: true };

@@ -61,7 +61,8 @@ export async function excuse(
   if (maxAttempts === 1) return verdict;
 
   // At a gate, tasks wait without timers, and resume in the order of their priority. Compensation passes every gate.
-  const mayWaitAtGate = !isCompensation(attempt.id, attempt.message.parameters);
+  const isUndo = isCompensation(attempt.id, attempt.message.parameters);
+  const mayWaitAtGate = !isUndo;
   const gate = mayWaitAtGate && call?.isSole === true ? call.breaker : undefined;
   if (verdict.do === 'put_off') {
     const isRefused = gate !== undefined && end.error.code === 'CIRCUIT_OPEN';
@@ -70,7 +71,10 @@ export async function excuse(
 
   const failure: Failure = end.kind === 'failed' ? end : { error: end.error, retryable: true };
   const mayRunAgain = shouldRetry({ ...failure, retryable: failure.retryable || failure.isExhausted === true }, policy);
-  const [result] = breakerResult(end, limits === false ? [] : limits.ignore, policy);
+  // UNDO_INCOMPLETE counts for no breaker. It is marked as exhausted if its cause suggests an outage.
+  const ofUndo = isUndo && failure.isExhausted === true ? end.error.cause : undefined;
+  const error = ofUndo ?? end.error;
+  const [result] = ofUndo ? ['failed'] : breakerResult(end, limits === false ? [] : limits.ignore, policy);
   if (!mayRunAgain || result !== 'failed' || maxMs === 0 || (limits === false && call === undefined)) return verdict;
 
   const open = openOf(breakers, of);
@@ -82,7 +86,9 @@ export async function excuse(
 
   const breaker = call?.breaker ?? inRelease(fleetBreaker(of.capability), of.release);
   const { outage } = (await ports.tasks.find(attempt.id)) ?? {};
-  const begins = showsOutage && outage?.breaker !== breaker;
+  // Workflows complete without calling the services of their `undo`, so the capability says nothing about those.
+  const isUnobserved = isUndo && call === undefined;
+  const begins = showsOutage && !isUnobserved && outage?.breaker !== breaker;
   // A success may have been reported before the store had learned of the failure beside it.
   const success = breakers.find(call?.breaker ?? agentBreaker(of.capability, of.agent))?.success;
   const evidence = begins ? { failedMs: call?.ms ?? attempt.durationMs } : { success };
@@ -94,12 +100,12 @@ export async function excuse(
   const maxWaitMs = open.length > 0 ? MAX_WAIT_OF_PROBE_MS : MAX_WAIT_MS;
   const backoffMs = untilNextRound(now, since, policy.base_ms ?? 0, maxWaitMs);
   // A service that recovers briefly must not use up the remaining attempts within seconds.
-  if (!isOpen && !isDown)
+  if (!isOpen && !isDown && !isUnobserved)
     return verdict.do === 'retry' ? { ...verdict, afterMs: Math.max(verdict.afterMs, backoffMs) } : verdict;
   return {
     do: 'put_off',
     afterMs: advisedMs(failure, ports.random()) ?? (isGated ? FIRST_WAIT_MS : backoffMs),
-    error: { code: OUTAGE_WAIT, message: end.error.message, cause: end.error },
+    error: { code: OUTAGE_WAIT, message: error.message, cause: error },
     gate,
     outage: { breaker, since: new Date(since).toISOString(), failures: (outage?.failures ?? 0) + 1 },
   };

@@ -7,7 +7,13 @@ import { inBackground } from '../../../base/async/service.js';
 import { agentOf, BUS_ONLY, keepsStoreConnection } from '../../../base/instances.js';
 import { toPriority } from '../../../base/priority.js';
 import type { CoreInstance } from '../../instance.js';
-import { breakerResult, type CountedAttempt, isRepeat, probeResult, sourceOf } from '../../policies/breakers/attempt-result.js';
+import {
+  breakerResult,
+  type CountedAttempt,
+  isRepeat,
+  probeResult,
+  sourceOf,
+} from '../../policies/breakers/attempt-result.js';
 import {
   type AgentCapability,
   breakerRulesWith,

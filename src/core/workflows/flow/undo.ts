@@ -3,9 +3,11 @@
 
 import { InvalidInput, NotSupported } from '../../../base/errors/errors.js';
 import { errorMessage, errorRecord } from '../../../base/errors/record.js';
+import { adviceOf, EXHAUSTED, IMPOSED } from '../../../base/errors/retry-advice.js';
 import { agentOf } from '../../../base/instances.js';
 import { redactError } from '../../../base/telemetry/redact.js';
 import { sleep } from '../../../base/time/clock.js';
+import { isUnavailable } from '../../policies/breakers/counted.js';
 import { markOfResult } from '../../queue/task/untrusted/contract.js';
 import type { Task } from '../../tasks/contract.js';
 import { failedWith } from '../engine/failures.js';
@@ -252,12 +254,19 @@ class Compensation {
     if (missing !== '') failures.push(`${missing} (no longer in the code)`);
     // A replay of this task waits again for each subtask whose error is among the causes.
     const causes = [...this.#failed.values()];
-    const cause = causes.length > 1 ? new AggregateError(causes, errorMessage(causes[0])) : causes[0];
+    const ofOutage = causes.find(suggestsOutage);
+    const cause =
+      causes.length > 1
+        ? new AggregateError(causes, errorMessage(ofOutage ?? causes[0]), { cause: ofOutage })
+        : causes[0];
     const error =
       this.#failed.size === 0
         ? CannotUndo(this.#history.workflow.type, missing)
         : UndoIncomplete(this.#task.id, failures.join(', '), { cause });
     await this.#history.append([{ kind: 'undo', names: [], error: redactError(errorRecord(error)) }]);
+    // The task can still outlast an outage, and its next attempt repeats only what has failed.
+    if (ofOutage !== undefined)
+      Object.defineProperties(error, { [IMPOSED]: { value: true }, [EXHAUSTED]: { value: true } });
     throw error;
   }
 
@@ -272,6 +281,11 @@ class Compensation {
   #call<T>(call: () => Promise<T>): Promise<T> {
     return throughOutages(this.#attempt.client.instance, this.#attempt.signal, call);
   }
+}
+
+function suggestsOutage(error: unknown): boolean {
+  const advice = adviceOf(error, 0);
+  return advice.retryable && isUnavailable(errorRecord(error), advice);
 }
 
 /** A step whose result cannot be stored has failed, but it has taken effect too. */

@@ -75,3 +75,48 @@ describe('without context.breaker()', () => {
     expect(await fleet.ends([id], MINUTE)).toEqual({ dead: 1 });
   });
 });
+
+describe.each(Object.keys(WAYS) as Way[])('an undo, %s,', (way) => {
+  const undone: string[] = [];
+
+  /** Resolves to the compensation task. A workflow with a positive number completes. */
+  async function compensate(options = {}, undoFirst: () => unknown = () => undone.push('first')): Promise<string> {
+    undone.length = 0;
+    await fleet.join(
+      workflow('open-pr', async (input, flow) => {
+        if ((input as unknown as Input).n > 0) return;
+        await flow.step('first', () => 1, { undo: undoFirst });
+        await flow.step('branch', () => 1, { undo: () => WAYS[way](() => call(input), flow.context) });
+        throw new NonRetryableError('rejected');
+      }),
+    );
+    return `${await fleet.submit({ n: 0 }, options)}.undo-1`;
+  }
+
+  it('outlasts an outage while other workflows complete', async () => {
+    fleet.isDown = (ms) => ms < 5 * MINUTE;
+    const id = await compensate();
+    await trickle(12);
+    expect(await task(id)).toMatchObject({ failed_attempts: 0, error: { code: 'OUTAGE_WAIT' } });
+    expect(await fleet.ends([id])).toEqual({ completed: 1 });
+    expect([undone, fleet.calls.filter(({ isOk }) => isOk).length]).toEqual([['first'], 1]);
+  });
+
+  it('outlasts an outage beside an undo that fails permanently', async () => {
+    fleet.isDown = (ms) => ms < MINUTE;
+    const id = await compensate({}, () => Promise.reject(new NonRetryableError('gone')));
+    await fleet.world.advance(3 * MINUTE);
+    expect(await task(id)).toMatchObject({ status: 'dead', error: { code: 'UNDO_INCOMPLETE' } });
+    expect(fleet.calls.at(-1)).toMatchObject({ isOk: true });
+  });
+
+  it.each([{ max_outage_ms: MINUTE }, { max_attempts: 1 }, { never_retry: ['HTTP_503'] }])(
+    'dies under the policy %j',
+    async (retry) => {
+      fleet.isDown = () => true;
+      const id = await compensate({ retry });
+      await fleet.world.advance(3 * MINUTE);
+      expect(await task(id)).toMatchObject({ status: 'dead', error: { code: 'UNDO_INCOMPLETE' } });
+    },
+  );
+});
