@@ -47,6 +47,7 @@ const MARKS: Readonly<Record<NeedKind, MarkKind>> = {
   hung: 'alert',
   crashing: 'alert',
   backlog_full: 'alert',
+  outage: 'hold',
   server_degraded: 'alert',
   breaker_open: 'alert',
   lock_wait: 'hold',
@@ -184,6 +185,7 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
     case 'workflow_mismatch':
     case 'workflow_held':
     case 'version_missing':
+    case 'outage':
       return (
         <>
           <code>{command}</code>

@@ -200,6 +200,7 @@ function joinOverviewStores(stores: readonly OverviewStore[]): OverviewStore {
       const answers = await router.all((store) => store.countDeferred());
       return {
         groups: joinGroups(answers.flatMap(({ groups }) => groups)),
+        retrying: answers.flatMap(({ retrying }) => retrying),
         isMore: answers.some(({ isMore }) => isMore),
       };
     },

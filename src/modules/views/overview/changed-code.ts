@@ -1,6 +1,7 @@
 // Reports the workflows that deployed code does not fit. Pure functions.
 
 import { count, list } from '../../../base/wording.js';
+import { CHANGED_CODE_ERRORS } from '../../../core/queue/attempt/rules/verdict.js';
 import type { AgentRecord } from '../../../core/registry/contract.js';
 import { mismatchText } from '../../../core/workflows/histories/mismatch.js';
 import {
@@ -27,7 +28,9 @@ export function changedCodeNeeds(
   { mismatched, missing, deferred }: ChangedCode,
   agents: readonly AgentRecord[],
 ): Need[] {
-  const held = deferred.groups.filter(({ error }) => missingVersionOf(error) === undefined);
+  const held = deferred.groups.filter(
+    ({ error }) => CHANGED_CODE_ERRORS.includes(error.code) && missingVersionOf(error) === undefined,
+  );
   return [
     ...mismatched.map(mismatchNeed),
     ...held.map((group) => heldNeed(group, deferred.isMore)),

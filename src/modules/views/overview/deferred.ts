@@ -1,7 +1,7 @@
-// The tasks that are deferred because no agent's code fits their history.
+// The tasks that are deferred because no agent's code fits their history, or because a service is unavailable.
 import type { ErrorRecord } from '../../../base/errors/record.js';
 
-/** Longer than any deferral with its jitter. It keeps tasks that are scheduled for later out of the scan. */
+/** Longer than any deferral with its jitter. Few of the tasks that are scheduled for later are scanned. */
 export const MAX_DEFERRAL_MS = 600_000;
 /** Of the timers, and of the ready tasks. Scanning both takes Redis about 15 ms. */
 export const MAX_SCANNED = 5000;
@@ -17,6 +17,8 @@ export interface DeferredGroup {
 
 export interface Deferred {
   readonly groups: readonly DeferredGroup[];
+  /** The capabilities with a task that waits to retry, for whatever reason. */
+  readonly retrying: readonly string[];
   /** The counts are lower bounds. */
   readonly isMore: boolean;
 }

@@ -13,7 +13,7 @@ import { loadScript, runScript, type ScriptRunner, scriptRunner } from '../../..
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../../core/catalog.js';
 import { SUSPECTS } from '../../../core/policies/suspects/rules.js';
-import { CHANGED_CODE_ERRORS } from '../../../core/queue/attempt/rules/verdict.js';
+import { CHANGED_CODE_ERRORS, OUTAGE_WAIT } from '../../../core/queue/attempt/rules/verdict.js';
 import { EPOCH } from '../../../core/queue/task/keys.js';
 import type { recoveryKeys } from '../../storage/recovery/keys.js';
 import { type Deferred, MAX_DEFERRAL_MS, MAX_SCANNED } from './deferred.js';
@@ -118,15 +118,15 @@ export class RedisOverviewStore implements OverviewStore {
   }
 
   async countDeferred(): Promise<Deferred> {
-    const reply = await this.#run('countDeferred', [MAX_DEFERRAL_MS, MAX_SCANNED, ...CHANGED_CODE_ERRORS]);
-    const [isMore, ...rows] = reply as [number, ...[string, number, string, string][]];
+    const reply = await this.#run('countDeferred', [MAX_DEFERRAL_MS, MAX_SCANNED, ...CHANGED_CODE_ERRORS, OUTAGE_WAIT]);
+    const [isMore, retrying, ...rows] = reply as [number, string[], ...[string, number, string, string][]];
     const groups = rows.map(([capability, count, example, error]) => ({
       capability,
       count,
       example,
       error: JSON.parse(error),
     }));
-    return { groups, isMore: isMore === 1 };
+    return { groups, retrying, isMore: isMore === 1 };
   }
 
   async running(instances: readonly string[], before: number): Promise<Running> {

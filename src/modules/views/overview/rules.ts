@@ -33,6 +33,7 @@ import { type ChangedCode, changedCodeNeeds } from './changed-code.js';
 import { type CapabilityState, NEED_KINDS, type Need, type NeedKind, type Overview } from './contract.js';
 import { fullBacklogNeeds } from './full-backlogs.js';
 import { lockWaitNeeds } from './lock-waits.js';
+import { outageNeeds } from './outages.js';
 import { releaseNeeds } from './releases.js';
 import { replyNeeds } from './replies.js';
 import type { ServerProblem } from './server-rules.js';
@@ -179,6 +180,7 @@ const URGENCY: Readonly<Record<NeedKind, number>> = {
   backlog_full: 2,
   server_degraded: 2,
   breaker_open: 2,
+  outage: 2,
   lock_wait: 2,
   trigger_stopped: 1,
   trigger_unread: 2,
@@ -218,6 +220,7 @@ function moreOf(needs: readonly Need[], approvals: number): Overview['more'] {
 
 function needsOf(fleet: Fleet): Need[] {
   const stranded = releaseNeeds(fleet.releases ?? []);
+  const ofBreakers = breakerNeeds(fleet);
   return inOrder([
     ...serverNeeds(fleet),
     ...fleet.failures.map((group) => failureNeed(group, fleet)),
@@ -230,7 +233,8 @@ function needsOf(fleet: Fleet): Need[] {
     ...stranded,
     ...stuckNeeds(fleet).filter(({ release }) => !stranded.some((need) => need.release === release)),
     ...fleet.servers.map(degradedNeed),
-    ...breakerNeeds(fleet),
+    ...ofBreakers,
+    ...(fleet.changedCode === undefined ? [] : outageNeeds(fleet.changedCode.deferred, ofBreakers)),
     ...fullBacklogNeeds(fleet.caps ?? []),
     ...lockWaitNeeds(fleet.locks, fleet.nowMs),
     ...toolErrorNeeds(fleet.minutes),
@@ -445,7 +449,7 @@ function voteNeed({ id, question, people, openedAt, closesAt }: WaitingVote): Ne
 }
 
 function capabilitiesOf(
-  { agents: records, backlog, waits, running: { counts: running }, paused, minutes }: Fleet,
+  { agents: records, backlog, waits, running: { counts: running }, paused, minutes, changedCode }: Fleet,
   needs: readonly Need[],
 ): Pick<Overview, 'capabilities' | 'idle'> {
   const troubled = new Set(needs.filter(({ kind }) => kind !== 'approval').map(({ capability }) => capability));
@@ -474,12 +478,21 @@ function capabilitiesOf(
     };
   };
   const ended = new Set(minutes.flatMap((counts) => [...counts.keys()]));
+  const retrying = new Set(changedCode?.deferred.retrying);
   const works = (name: string): boolean =>
-    troubled.has(name) || waiting.has(name) || atLimits.has(name) || running.has(name) || ended.has(name);
+    [troubled, waiting, atLimits, running, retrying, ended].some((names) => names.has(name));
   const offered = offers.keys();
   ended.delete(ALL);
   const names = [
-    ...new Set([...offered, ...waiting.keys(), ...atLimits.keys(), ...running.keys(), ...paused.keys(), ...ended]),
+    ...new Set([
+      ...offered,
+      ...waiting.keys(),
+      ...atLimits.keys(),
+      ...running.keys(),
+      ...paused.keys(),
+      ...retrying,
+      ...ended,
+    ]),
   ].sort();
   const shown = names.filter(works).sort((a, b) => Number(troubled.has(b)) - Number(troubled.has(a)));
   return {

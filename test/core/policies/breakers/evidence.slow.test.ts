@@ -120,3 +120,28 @@ describe.each(Object.keys(WAYS) as Way[])('an undo, %s,', (way) => {
     },
   );
 });
+
+describe('the overview', () => {
+  const overview = async () => overviewOf(await new FleetReader().read(storeReader(fleet.world.client.instance)));
+
+  it.each([
+    [3, { kind: 'outage', count: 3, detail: expect.stringContaining('The forge is down') }],
+    [9, { kind: 'breaker_open' }],
+  ])('reports the outage of %i tasks once', async (count, need) => {
+    fleet.isDown = (ms) => ms < MINUTE;
+    await fleet.start('without context.breaker()');
+    const ids = await fleet.submitMany(count);
+    await fleet.world.advance(20_000);
+    expect(await overview()).toMatchObject({ needs: [{ ...need, capability: 'open-pr' }], idle: [] });
+    await fleet.ends(ids);
+    expect((await overview()).needs).toEqual([]);
+  });
+
+  it.each([1, 120])('does not call a capability idle whose task retries in %i minutes', async (minutes) => {
+    const error = Object.assign(new Error('busy'), { retryAfterMs: minutes * MINUTE });
+    await fleet.join(capability('open-pr').handle(() => Promise.reject(error)));
+    await fleet.submit({ n: 0 });
+    await fleet.world.advance(20_000);
+    expect(await overview()).toMatchObject({ needs: [], idle: [], capabilities: [{ capability: 'open-pr' }] });
+  });
+});
