@@ -10,6 +10,7 @@ import type { AttemptEnd } from '../queue/attempt/rules/verdict.js';
 import { Interrupted, LeaseLost } from '../queue/task/errors.js';
 import { WORKFLOW_TAG } from '../queue/task/rules/of-workflow.js';
 import { BEGUN } from '../queue/task/rules/reserved-keys.js';
+import type { Grant } from '../queue/task/store-types.js';
 import type { CapabilityRecord } from '../registry/contract.js';
 import type { TaskStore } from '../stores.js';
 
@@ -17,7 +18,10 @@ export type Offered = Pick<CapabilityRecord, 'retry' | 'tags'>;
 
 /** A workflow resumes from its recorded steps instead. */
 export function hasSingleAttempt(
-  { grant, message }: Pick<ClaimedTask, 'grant' | 'message'>,
+  {
+    grant,
+    message,
+  }: { readonly grant: Pick<Grant, 'maxAttempts'>; readonly message: Pick<ClaimedTask['message'], 'retry'> },
   offered?: Offered,
 ): boolean {
   const maxAttempts = message.retry?.max_attempts ?? offered?.retry?.max_attempts ?? grant.maxAttempts;

@@ -39,18 +39,35 @@ export interface CountedAttempt {
   readonly durationMs: number;
   /** Includes the earlier attempts whose work it has continued. */
   readonly runMs: number;
+  /** Its handler never runs again (single-attempt.ts). */
+  readonly isSingle: boolean;
 }
 
-/** `call`: the call under a breaker with which the attempt has failed. Its own breaker opens for that outage. */
+/**
+ * A task with a single attempt cannot wait for the breaker of a service, since its handler has already started. So that
+ * breaker's refusal counts as a failure of the capability, whose own breaker holds back the tasks that have not started.
+ */
+export function fatalRefusal(
+  { isSingle }: CountedAttempt,
+  end: AttemptEnd | 'abandoned',
+  call: BreakerCall | undefined,
+): CountedResult | undefined {
+  if (!isSingle || call === undefined || end === 'abandoned' || end.kind !== 'failed') return undefined;
+  return end.error.code === 'CIRCUIT_OPEN' ? ['failed', end.error] : undefined;
+}
+
+/** `call`: the call under a breaker with which the attempt has failed. Other tasks wait for that breaker, if they can. */
 export function sourceOf(
-  { id, durationMs, runMs }: CountedAttempt,
+  attempt: CountedAttempt,
   end: AttemptEnd | 'abandoned',
   call: BreakerCall | undefined,
 ): Source {
+  const { id, durationMs, runMs, isSingle } = attempt;
   const hasFailed = end !== 'abandoned' && 'error' in end;
   const hasCompleted = end !== 'abandoned' && end.kind === 'returned';
   const suggestsOutage =
-    hasFailed && (end.kind === 'timed_out' || (call === undefined && isUnavailable(end.error, end)));
+    fatalRefusal(attempt, end, call) !== undefined ||
+    (hasFailed && (end.kind === 'timed_out' || ((isSingle || call === undefined) && isUnavailable(end.error, end))));
   return { id, ms: durationMs, suggestsOutage, evidenceMs: hasCompleted ? runMs : undefined };
 }
 

@@ -10,6 +10,7 @@ import type { CoreInstance } from '../../instance.js';
 import {
   breakerResult,
   type CountedAttempt,
+  fatalRefusal,
   isRepeat,
   probeResult,
   sourceOf,
@@ -24,6 +25,7 @@ import {
 import type { CountedResult } from '../../policies/breakers/counted.js';
 import { excuse } from '../../policies/breakers/outage.js';
 import { breakerOwner } from '../../policies/breakers/owner.js';
+import { hasSingleAttempt } from '../../policies/single-attempt.js';
 import { type AttemptEnd, policyOf } from '../../queue/attempt/rules/verdict.js';
 import { dispatchReleased, type EndedAttempt, type SettleDeps, settleAttempt } from '../../queue/attempt/settle.js';
 import type { AttemptStore, RunningAttempt, Verdict } from '../../queue/attempt/store.js';
@@ -38,7 +40,8 @@ export type RetryPolicyOf = (capability: string, holder: string) => RetryPolicy 
 
 /** Records a settled attempt of `holder` for the circuit breakers. */
 export type OnSettled = (
-  attempt: CountedAttempt & {
+  attempt: Omit<CountedAttempt, 'isSingle'> & {
+    readonly maxAttempts: number;
     readonly capability: string;
     readonly tenant?: string | undefined;
     readonly policy?: RetryPolicy;
@@ -183,9 +186,15 @@ async function judge(instance: CoreInstance, ...[attempt, holder, end]: Paramete
   const { breakers, ports } = instance;
   const { id, capability, tenant, token } = attempt;
   const of = { capability, tenant, ...breakerOwner(await instance.agents(), holder) };
-  const limits = limitsOf((await instance.agents()).offered(of.agent, capability));
+  const offered = (await instance.agents()).offered(of.agent, capability);
+  const limits = limitsOf(offered);
+  const counted = {
+    ...attempt,
+    isSingle: hasSingleAttempt({ grant: attempt, message: { retry: attempt.policy } }, offered),
+  };
+  const call = reportedCall(end);
   const ignore = limits === false ? [] : limits.ignore;
-  const judgement = breakerResult(end, ignore, attempt.policy);
+  const judgement = fatalRefusal(counted, end, call) ?? breakerResult(end, ignore, attempt.policy);
   const [result, error] = judgement;
   if (limits !== false) breakers.latest.record(of, result, true);
   const history = result === 'failed' ? await ports.tasks.history(id) : [];
@@ -195,7 +204,7 @@ async function judge(instance: CoreInstance, ...[attempt, holder, end]: Paramete
     return;
   if (result === 'released' || limits === false) return;
   if (error !== undefined && isRepeat(history, breakerRulesWith(breakers.rules, limits).windowMs, ignore)) return;
-  count(breakers, of, limits, error, sourceOf(attempt, end, reportedCall(end)));
+  count(breakers, of, limits, error, sourceOf(counted, end, call));
 }
 
 /** The name under which an attempt of an HTTP agent reserves probes, so that any process can report their result. */

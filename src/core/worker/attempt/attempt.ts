@@ -22,6 +22,7 @@ import type { Spender } from '../../policies/costs/rules.js';
 import type { LockOptions } from '../../policies/locks/client.js';
 import type { HeldLock, LockHolder } from '../../policies/locks/keeper.js';
 import type { Client } from '../../ports/client.js';
+import { hasSingleAttempt } from '../../policies/single-attempt.js';
 import type { ClaimedTask } from '../../queue/attempt/claimed.js';
 import { failureOf } from '../../queue/attempt/settle.js';
 import { storeWarning } from '../../queue/attempt/warnings.js';
@@ -879,6 +880,10 @@ export class Attempt implements Context, Host {
 
   get maxAttempts(): number {
     return this.#task.grant.maxAttempts;
+  }
+
+  get isSingle(): boolean {
+    return hasSingleAttempt(this.#task, this.#offer?.record);
   }
 
   get durationMs(): number {

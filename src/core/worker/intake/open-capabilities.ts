@@ -9,7 +9,13 @@ import { inBackground, repeat, reportFailure, type Service } from '../../../base
 import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
 import { AttemptCalls, type CallingContext } from '../../policies/breakers/attempt-calls.js';
-import { breakerResult, type CountedAttempt, probeResult, sourceOf } from '../../policies/breakers/attempt-result.js';
+import {
+  breakerResult,
+  type CountedAttempt,
+  fatalRefusal,
+  probeResult,
+  sourceOf,
+} from '../../policies/breakers/attempt-result.js';
 import {
   breakerRulesWith,
   count,
@@ -230,10 +236,12 @@ export class OpenCapabilities {
     const isTimeoutTooShort =
       end !== 'abandoned' && end.kind === 'timed_out' && allowedMs < (state.offer.timeoutMs ?? 0);
     const ignore = breaker === false ? [] : breaker.ignore;
+    const call = AttemptCalls.causeOf(attempt, end);
     const [result, error]: CountedResult =
       isCompensated || isTimeoutTooShort
         ? ['released']
-        : breakerResult(end, ignore, policyOf({ message, offered: state.offer.record.retry }));
+        : (fatalRefusal(attempt, end, call) ??
+          breakerResult(end, ignore, policyOf({ message, offered: state.offer.record.retry })));
     const { breakers } = this.#deps.instance;
     const scope = this.#scopeOf(state, message.tenant);
     if (breaker !== false) breakers.latest.record(scope, result);
@@ -245,7 +253,7 @@ export class OpenCapabilities {
     }
     if (result === 'released' || breaker === false) return;
     if (error !== undefined && state.failures.has(id, breakerRulesWith(breakers.rules, breaker).windowMs)) return;
-    count(breakers, scope, breaker, error, sourceOf(attempt, end, AttemptCalls.causeOf(attempt, end)));
+    count(breakers, scope, breaker, error, sourceOf(attempt, end, call));
   }
 
   stop(): void {

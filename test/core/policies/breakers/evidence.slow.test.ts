@@ -145,3 +145,32 @@ describe('the overview', () => {
     expect(await overview()).toMatchObject({ needs: [], idle: [], capabilities: [{ capability: 'open-pr' }] });
   });
 });
+
+describe.each(Object.keys(WAYS) as Way[])('tasks with a single attempt, %s,', (way) => {
+  const submit = () =>
+    fleet.world.until(
+      Promise.all(Array.from({ length: 40 }, (_, n) => fleet.submit({ n }, { retry: { max_attempts: 1 } }))),
+    );
+
+  it('wait for the end of an outage if they have not started', async () => {
+    fleet.isDown = (ms) => ms < 30_000;
+    const ids = await submit();
+    await fleet.start(way);
+    expect((await fleet.ends(ids)).dead).toBeLessThanOrEqual(11);
+    expect(new Set(fleet.calls.map(({ n }) => n)).size).toBe(fleet.calls.length);
+  });
+});
+
+it('tasks with a single attempt wait for a breaker that was already open', async () => {
+  const { instance } = fleet.world.client;
+  const order = { by: 'ann', reason: 'maintenance', rules: instance.breakers.rules };
+  await instance.ports.breakers.open('forge', order);
+  const ids = [];
+  for (let n = 0; n < 40; n++) ids.push(await fleet.submit({ n }, { retry: { max_attempts: 1 } }));
+  await fleet.start('under context.breaker()');
+  await fleet.world.advance(30_000);
+  await instance.ports.breakers.close('forge', order);
+  const { dead = 0, completed } = await fleet.ends(ids);
+  expect(dead).toBeLessThanOrEqual(11);
+  expect(fleet.calls).toHaveLength(completed!);
+});
