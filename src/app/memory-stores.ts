@@ -4,7 +4,7 @@
 import { MemoryBroker } from '../base/bus/memory/broker.js';
 import { subscriptionKey, subscriptionQueue } from '../base/bus/names.js';
 import { defaultCapacity } from '../base/process/memory-budget.js';
-import { EmbeddedConnection, type Transport, yieldingTransport } from '../base/redis/embedded/connection.js';
+import { EmbeddedConnection, type Transport, YIELDING } from '../base/redis/embedded/connection.js';
 import { EmbeddedServer } from '../base/redis/embedded/server.js';
 import { type Clock, type Random, systemClock, systemNames, systemRandom } from '../base/time/clock.js';
 import { count } from '../base/wording.js';
@@ -77,7 +77,7 @@ export class MemoryWorld {
     this.blobStore = new MemoryBlobStore(maxBytes);
     const limit = maxBytes === undefined ? undefined : { maxBytes, otherBytes: () => this.blobStore.bytes };
     this.server = new EmbeddedServer(this.clock, this.random, limit);
-    this.#transport = this.clock === systemClock ? yieldingTransport() : undefined;
+    this.#transport = this.clock === systemClock ? YIELDING : undefined;
     this.#policy = { ...DEFAULT_POLICY, tasksMs: options.retentionMs ?? DEFAULT_POLICY.tasksMs };
     this.#threadIdleMs = options.threadIdleMs;
   }

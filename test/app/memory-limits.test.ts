@@ -21,6 +21,14 @@ it('runs a timer while a program polls the store without a pause', async () => {
   expect(timeout.aborted).toBe(true);
 });
 
+it('runs a timer while a program publishes without a pause', async () => {
+  await client.publish('order.placed', {});
+  const timeout = AbortSignal.timeout(1);
+  let events = 0;
+  while (!timeout.aborted && ++events < 50_000) await client.publish('order.placed', {});
+  expect(timeout.aborted).toBe(true);
+});
+
 it.each([
   ['inputs', 500_000],
   ['blobs', 1_200_000],

@@ -15,6 +15,23 @@ export const nextMicrotask = (next: () => void): void => void resolved.then(next
 /** Resolves when setImmediate() would call back. */
 export const nextTurn = (): Promise<void> => scheduler.yield();
 
+/** How long responses may follow each other before timers, signals and I/O get their turn. */
+const MAX_BUSY_MS = 20;
+let busy: { readonly since: number; readonly turn: Promise<void> } | undefined;
+
+/**
+ * For a server in this process, on real time. Its responses arrive as microtasks, so a loop over it would otherwise never
+ * return to the event loop. Returns the promise that a response must wait for, if any.
+ */
+export function turnIfBusy(): Promise<void> | undefined {
+  if (busy !== undefined) return performance.now() - busy.since > MAX_BUSY_MS ? busy.turn : undefined;
+  busy = { since: performance.now(), turn: nextTurn() };
+  void busy.turn.then(() => {
+    busy = undefined;
+  });
+  return undefined;
+}
+
 /** Calls `next` once the microtask queue is empty, that is, when all code that could continue is waiting again. */
 export const afterMicrotasks = (next: () => void): void => nextMicrotask(() => nextTick(next));
 

@@ -2,8 +2,9 @@
 // States: ready <-> blocked; cut -> connecting -> ready; closed or killed -> closed.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { turnIfBusy } from '../../async/event-loop.js';
 import { BrokerUnavailable, Closed, PublishNacked, Throttled, Unroutable } from '../../errors/errors.js';
-import type { Cancel } from '../../time/clock.js';
+import { type Cancel, systemClock } from '../../time/clock.js';
 import { checkMessage, ownHeaders } from '../codec.js';
 import type {
   Bus,
@@ -102,6 +103,8 @@ export class MemoryBus implements Bus {
     checkMessage(message, this.#broker.maxPayloadBytes);
     while (this.state !== 'ready') await this.#ready();
     const routed = this.#route(message);
+    const turn = this.#broker.clock === systemClock ? turnIfBusy() : undefined;
+    if (turn !== undefined) await turn;
     if (routed === 'unroutable') throw Unroutable(message.exchange, message.routingKey);
     if (routed === 'refused') throw PublishNacked(message.exchange);
   }

@@ -2,7 +2,7 @@
 // By default it uses no timer and no phase of the event loop, so it also works on a virtual clock and under fake timers.
 import { AsyncResource } from 'node:async_hooks';
 import { type Command, Redis } from 'ioredis';
-import { nextMicrotask, nextTurn } from '../../async/event-loop.js';
+import { nextMicrotask, turnIfBusy } from '../../async/event-loop.js';
 import { StoreUnreachable } from '../../errors/errors.js';
 import type { InProcess } from '../in-process.js';
 import type { Argument, Script, Reply as ScriptReply } from '../script.js';
@@ -19,30 +19,16 @@ export interface Transport {
 
 const DIRECT: Transport = { request: async (execute) => execute(), push: nextMicrotask };
 
-/** How long replies may follow each other before timers, signals and I/O get their turn. */
-const MAX_BUSY_MS = 20;
-
-/**
- * For a server on real time. Its replies arrive as microtasks, so a loop over the store would otherwise never return to
- * the event loop. Commands still run immediately, and their replies keep their order.
- */
-export function yieldingTransport(): Transport {
-  let busy: { readonly since: number; readonly turn: Promise<void> } | undefined;
-  return {
-    ...DIRECT,
-    async request(execute) {
-      if (busy === undefined) {
-        busy = { since: performance.now(), turn: nextTurn() };
-        void busy.turn.then(() => {
-          busy = undefined;
-        });
-      }
-      const reply = execute();
-      if (performance.now() - busy.since > MAX_BUSY_MS) await busy.turn;
-      return reply;
-    },
-  };
-}
+/** For a server on real time. Commands still run immediately, and their replies keep their order. */
+export const YIELDING: Transport = {
+  ...DIRECT,
+  async request(execute) {
+    const reply = execute();
+    const turn = turnIfBusy();
+    if (turn !== undefined) await turn;
+    return reply;
+  },
+};
 
 /** @internal */
 export class EmbeddedConnection extends Redis implements InProcess {
