@@ -12,6 +12,12 @@ export type Streams = Readonly<Record<'stdout' | 'stderr', unknown>>;
 const textOf = (stream: unknown): string =>
   typeof stream === 'string' ? stream : ArrayBuffer.isView(stream) ? Buffer.from(stream as Uint8Array).toString() : '';
 
+/** Node's message for a command that a signal has ended does not name the signal. */
+export const withSignal = (message: string, signal: unknown): string =>
+  typeof signal === 'string' && signal.startsWith('SIG') && !message.startsWith('Killed by ')
+    ? `Killed by ${signal}: ${message}`
+    : message;
+
 /** `message` and the end of each stream, within `max` characters. undefined if the command has printed nothing. */
 export function withOutput(message: string, streams: Streams, max: number): string | undefined {
   const printed = Object.entries(streams)

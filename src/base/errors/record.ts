@@ -1,7 +1,7 @@
 // Converts any thrown value to a record of bounded plain strings that can be stored and sent. Never throws, even if
 // reading the value does.
 import { inspect, types } from 'node:util';
-import { withOutput } from './command-output.js';
+import { withOutput, withSignal } from './command-output.js';
 import { MusterError } from './muster-error.js';
 
 /** An error as it appears in messages, results and Redis. The thrown value itself may hold secrets or not be JSON. */
@@ -77,8 +77,9 @@ function recordOf(thrown: unknown, walk: Walk, max: typeof OUTER | typeof INNER)
   const inner = isOurs ? [] : [...(cause === undefined ? [] : [cause]), ...errors];
   const said = ownMessage(thrown);
   const streams = { stdout: propertyOf(thrown, 'stdout'), stderr: propertyOf(thrown, 'stderr') };
-  const ofCommand = attempt(() => withOutput(said, streams, max.message));
-  const own = clean(ofCommand ?? said, max.message);
+  const head = withSignal(said, propertyOf(thrown, 'signal'));
+  const ofCommand = attempt(() => withOutput(head, streams, max.message));
+  const own = clean(ofCommand ?? head, max.message);
   // The output of a command would displace the frames.
   const frames = typeof stack === 'string' && ofCommand ? stack.replace(said, () => said.split('\n', 1)[0]!) : stack;
   return {

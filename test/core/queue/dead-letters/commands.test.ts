@@ -19,6 +19,13 @@ it('keeps the end of both streams, without colours and secrets', async () => {
   expect(message).toMatch(/\[redacted\]@forge.invalid refused$/);
 });
 
+it.each([
+  ['kill -9 $$', {}, /^Killed by SIGKILL: Command failed: sh /],
+  ['echo started; exec sleep 60', { timeout: 50 }, /^Killed by SIGTERM: Command failed: sh /],
+])('names the signal that has ended `%s`', async (script, options, message) => {
+  expect((await promisify(execFile)('sh', ['-c', script], options).then(stored, stored)).message).toMatch(message);
+});
+
 it('hides a private key whose beginning is cut off', async () => {
   const key = `-----BEGIN PRIVATE KEY-----\n${'c2VjcmV0\n'.repeat(500)}-----END PRIVATE KEY-----`;
   expect((await run(`${key}\ndone`)).message).toMatch(/stdout:\n\[redacted\]\ndone$/);
