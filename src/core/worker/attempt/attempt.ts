@@ -21,8 +21,8 @@ import { type BreakerOptions, underBreaker } from '../../policies/breakers/depen
 import type { Spender } from '../../policies/costs/rules.js';
 import type { LockOptions } from '../../policies/locks/client.js';
 import type { HeldLock, LockHolder } from '../../policies/locks/keeper.js';
-import type { Client } from '../../ports/client.js';
 import { hasSingleAttempt } from '../../policies/single-attempt.js';
+import type { Client } from '../../ports/client.js';
 import type { ClaimedTask } from '../../queue/attempt/claimed.js';
 import { failureOf } from '../../queue/attempt/settle.js';
 import { storeWarning } from '../../queue/attempt/warnings.js';
