@@ -216,8 +216,12 @@ async function compareEnd(live: LiveTasks, embedded: EmbeddedTasks): Promise<str
     { do: 'setGates', paused: [], breakers: [] },
   );
   await compareStep(live, embedded, { pass: 4_000_000 }, model);
-  do await both({ do: 'release', limit: 100 }, { do: 'expire', limit: 100 });
-  while (about === undefined && (await embedded.redis.exists(embedded.keys.retention, embedded.keys.windows)) > 0);
+  const { retention, windows, gates } = embedded.keys;
+  do {
+    await both({ do: 'release', limit: 100 }, { do: 'expire', limit: 100 });
+    // A gate that has opened releases its tasks in steps.
+    await compareStep(live, embedded, { pass: 500 }, model);
+  } while (about === undefined && (await embedded.redis.exists(retention, windows, gates)) > 0);
   // An alias that was checked before its task was deleted remains until its next check.
   await compareStep(live, embedded, { pass: 60_000 }, model);
   await both({ do: 'expire', limit: 100 }, { do: 'due', limit: 100 });

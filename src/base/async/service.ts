@@ -1,6 +1,6 @@
 // Background services: running them periodically, reporting their failures, and starting and stopping them.
 
-import { errorMessage } from '../errors/record.js';
+import { errorMessage, propertyOf } from '../errors/record.js';
 import type { Cancel, Clock } from '../time/clock.js';
 import { waitForAll } from './wait-for-all.js';
 
@@ -26,9 +26,11 @@ export function reportFailure(emitter: FailureEmitter, loop: string, error: unkn
   emitter.emit('loop.failed', { loop, error: errorMessage(error) });
 }
 
-/** Reports the failure of work that nothing awaits. */
+/** Reports the failure of work that nothing awaits, unless this process has closed its connections meanwhile. */
 export function inBackground(emitter: FailureEmitter, name: string, work: Promise<unknown>): void {
-  work.catch((error) => reportFailure(emitter, name, error));
+  work.catch((error) => {
+    if (propertyOf(error, 'code') !== 'CLOSED') reportFailure(emitter, name, error);
+  });
 }
 
 export interface RepeatOptions {

@@ -120,11 +120,13 @@ describeInBrowser('the approvals inbox', () => {
       (found) => found?.status === 'suspended',
     );
     files = 300;
+    await ann.stop();
+    const ben = await agent('ben', [clean]).start(client);
     await client.approve(task, { key: 'wake' });
     const changed = page.getByRole('region', { name: 'Delete 300 files?' });
     await changed.getByRole('button', { name: 'I have read it again' }).click();
     await changed.getByRole('button', { name: 'Approve' }).click();
     expect(await client.result(task)).toBe(true);
-    await ann.stop();
+    await ben.stop();
   });
 });
