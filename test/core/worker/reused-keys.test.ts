@@ -75,7 +75,8 @@ describe('a plain handler', () => {
 
   describe('in its retry', () => {
     const echo = (name: string) =>
-      capability(name).handle(({ to }: { to?: string }) => {
+      capability(name).handle((input) => {
+        const { to } = input as { to?: string };
         count += 1;
         if (to === 'nobody') throw new NonRetryableError('There is no such account.');
         return `${name} ${to}`;

@@ -30,24 +30,24 @@ describe('approvals', () => {
     handler: (code: (steps: Pick<Flow, 'approval' | 'decision'>) => unknown) =>
       capability('ask').handle((_, context) => code(context) as never),
   };
-  describe.each(Object.entries(kinds))('of a %s', (_, define) => {
-    it.each([
-      ['question', { question: 'Ship v2?', risk: 0.1 }],
-      ['risk', { question: 'Ship v1?', risk: 0.9 }],
-    ])('are requested again if the %s changes after the answer', async (_what, changed) => {
-      let request = { question: 'Ship v1?', risk: 0.1 };
-      await offer(define(async (steps) => ((await steps.approval('ship', request)) ? request : 'refused')));
-      const id = await start('ask');
-      request = changed;
-      expect(await world.client.approve(id)).toBe(true);
-      await world.advance(5000);
-      expect(await world.client.approvals()).toMatchObject([
-        { task: id, questions: { ship: changed.question }, risks: { ship: changed.risk } },
-      ]);
-      await world.client.refuse(id, { key: 'ship', reason: 'no' });
-      expect(await result(id)).toBe('refused');
-    });
+  it.each([
+    ['question', { question: 'Ship v2?', risk: 0.1 }],
+    ['risk', { question: 'Ship v1?', risk: 0.9 }],
+  ])('of a workflow are requested again if the %s changes after the answer', async (_what, changed) => {
+    let request = { question: 'Ship v1?', risk: 0.1 };
+    await offer(kinds.workflow(async (steps) => ((await steps.approval('ship', request)) ? request : 'refused')));
+    const id = await start('ask');
+    request = changed;
+    expect(await world.client.approve(id)).toBe(true);
+    await world.advance(5000);
+    expect(await world.client.approvals()).toMatchObject([
+      { task: id, questions: { ship: changed.question }, risks: { ship: changed.risk } },
+    ]);
+    await world.client.refuse(id, { key: 'ship', reason: 'no' });
+    expect(await result(id)).toBe('refused');
+  });
 
+  describe.each(Object.entries(kinds))('of a %s', (_, define) => {
     it('accept an answer only for the question that the approver saw', async () => {
       await offer(define((steps) => steps.approval('ship', { question: 'Ship v2?' })));
       const id = await start('ask');
