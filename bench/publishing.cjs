@@ -2,7 +2,6 @@
 const { join } = require('node:path');
 const { setTimeout: pause } = require('node:timers/promises');
 const { Redis } = require('ioredis');
-const { ingestQueue } = require('../dist/base/bus/names.js');
 const { connect } = require('../dist/index.js');
 const { now } = require('./measure.cjs');
 
@@ -10,7 +9,8 @@ const SLOTS = 100;
 const GIVE_UP_MS = 600_000;
 
 /** Waits until the manager has emptied the ingest queue, and the publisher's last task is stored. */
-async function untilStored({ redisUrl }, prefix, publisher) {
+async function untilStored({ redisUrl }, prefix, publisher, root) {
+  const { ingestQueue } = require(join(root, 'dist/base/bus/names.js'));
   const redis = new Redis(redisUrl);
   const giveUpAt = now() + GIVE_UP_MS;
   try {
@@ -39,7 +39,7 @@ async function openPublished(world, stage, figure, name, root = join(__dirname, 
     agents: [agent],
     join: () => agent.ask('join', 'marker', ['bench-mark'], { concurrency: SLOTS }),
     leave: () => agent.ask('leave'),
-    untilStored: () => untilStored(world, prefix, publisher),
+    untilStored: () => untilStored(world, prefix, publisher, root),
   };
 }
 

@@ -86,9 +86,13 @@ local is_preceded = {}
 local function follows_urgent(class)
   if is_preceded[class] == nil then
     is_preceded[class] = false
+    local indexes = {}
     for more_urgent = 0, class - 1 do
-      local recent = redis.call('ZCOUNT', KEY.ready(digits(more_urgent)), '-inf', digits(now + DISPATCH_MS + 1))
-      is_preceded[class] = is_preceded[class] or recent > 0
+      indexes[#indexes + 1] = KEY.ready(digits(more_urgent))
+    end
+    -- Usually there is no such task at all.
+    for _, index in ipairs(indexes[1] and redis.call('EXISTS', unpack(indexes)) > 0 and indexes or {}) do
+      is_preceded[class] = is_preceded[class] or redis.call('ZCOUNT', index, '-inf', digits(now + DISPATCH_MS + 1)) > 0
     end
   end
   return is_preceded[class]
@@ -100,15 +104,29 @@ local function is_behind(id, task)
   return list and (redis.call('ZRANGE', KEY.pickList(list), '0', '0')[1] or id) ~= id
 end
 
+local function slots_for(task, agent) return task.priority == '0' and agent.urgent or agent.slots end
+
+-- The opening of an agent that has just ended a task, if it may take this one. No other agent is read.
+local function own_opening(instance, id, task)
+  local text = redis.call('HGET', KEY.openings(task.capability), lazy.agents.name_of(instance) or '')
+  local agent = text and opening_codec.decode(text)
+  local is_free = agent and agent.instance == instance and count_running(instance) < slots_for(task, agent)
+  if not is_free or read_queued_until(task.capability) > now then return nil end
+  agent.is_writable = true
+  return not lazy.agents.refusal(instance, id, task, 'request') and agent or nil
+end
+
 -- The best agent that accepts another task of this class | nil
 local function find_free(id, task, may_buffer, preferred)
   local capability = task.capability
-  if not may_assign(capability) or is_behind(id, task) or follows_urgent(task.priority) then return nil end
+  if not (preferred or may_assign(capability)) or is_behind(id, task) or follows_urgent(task.priority) then
+    return nil
+  end
+  local own = preferred and own_opening(preferred, id, task)
+  if own or not may_assign(capability) then return own end
   local function load_at(agent)
-    local load = load_of(agent, task.priority == '0' and agent.urgent or agent.slots)
-    if not load or load >= 1 and not may_buffer then return nil end
-    if not preferred then return load end
-    return agent.instance == preferred and load < 1 and 0 or 1 + load
+    local load = load_of(agent, slots_for(task, agent))
+    return load and (load < 1 or may_buffer) and load or nil
   end
   -- The time rotates the order, so that idle agents are chosen round-robin.
   local best = lazy.agents.choose(openings_of[capability], id, task, load_at, now_us % 1000000)
