@@ -69,7 +69,7 @@ local function no_load() return 0 end
 -- Whether the peers of an agent can take `count` tasks like this one while they are less loaded than that agent.
 local function have_room(asker, id, task, count)
   local own_slots = occupied_at(asker)
-  for _, peer in ipairs(own_slots > 0 and lazy.agents.offering(task.capability) or {}) do
+  for _, peer in ipairs(lazy.agents.offering(task.capability)) do
     local room = math.ceil(own_slots * peer.capacity / asker.capacity) - occupied_at(peer)
     if room > 0 and select(2, lazy.agents.choose({ peer }, id, task, no_load)) == 0 then
       count = count - math.max(0, math.min(room, slots_for(task.priority, peer) - occupied_at(peer)))
@@ -79,12 +79,18 @@ local function have_room(asker, id, task, count)
   return false
 end
 
--- What an agent that asks for a task of a route must leave to a better one. -> 'task' | 'list': all its tasks | nil
-local function left_to_peers(asker, id, task)
+-- What an agent that asks for a task of a route must leave to a better one. The tasks of all its `lists` count, or it
+-- would leave this one and take a less urgent one. -> 'task' | 'list': all tasks of the route | nil
+local function left_to_peers(asker, id, task, lists)
   if task.assigned_to or is_overdue(task) then return nil end
   local preferred = favorite(id, task, loads_for(task))
   if preferred then return preferred.instance ~= asker.instance and 'task' or nil end
-  return have_room(asker, id, task, redis.call('ZCARD', KEY.pickList(task.listed_in))) and 'list' or nil
+  if occupied_at(asker) == 0 then return nil end
+  local count = 0
+  for _, list in ipairs(lists) do
+    count = count + redis.call('ZCARD', KEY.pickList(list))
+  end
+  return have_room(asker, id, task, count) and 'list' or nil
 end
 
 -- Call it for a listed task that an agent is about to start.

@@ -72,7 +72,7 @@ local function left_by(scope, id, task)
   if reason == 'unfit' and list_of(id, task) ~= task.listed_in then return nil end
   if reason then return 'task' end
   local own = is_balanced and offer_of(scope.holder, task.capability)
-  return own and lazy.balance.left_to_peers(own, id, task) or nil
+  return own and lazy.balance.left_to_peers(own, id, task, scope.lists) or nil
 end
 
 -- The shared lists in which a request has found a task, in order and as a set.
