@@ -33,8 +33,8 @@ const acts: Readonly<Record<Behaviour, (self: Self, context: Context) => Promise
       if (signal.aborted) reject(signal.reason);
       signal.addEventListener('abort', () => reject(signal.reason));
     }),
-  /** Keeps running after it is aborted. */
-  ignore: () => new Promise(() => undefined),
+  /** Keeps running long after it is aborted. Its limits wait for that. */
+  ignore: (self) => self.sleep(6000),
   /** An external dependency that is intermittently down, behind a breaker. */
   ask: (self, context) =>
     context.breaker(

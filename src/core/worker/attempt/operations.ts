@@ -33,7 +33,7 @@ interface Operation {
   readonly isWait: boolean;
   readonly began: Moment;
   readonly promise: OperationPromise<unknown>;
-  /** Another operation has ended meanwhile. A race of async functions looks the same, so unhandled.ts judges its failure. */
+  /** The code has awaited something else meanwhile. A race of async functions looks the same, so unhandled.ts judges its failure. */
   isDoubtful?: boolean;
   failure?: { readonly error: unknown } | undefined;
 }
@@ -92,7 +92,7 @@ export class Operations {
     if (lost !== undefined) throw lost.failure!.error;
     const owed = [...this.#open].filter((each) => this.#isOwed(each));
     if (owed.length === 0) return;
-    for (const each of owed) each.isDoubtful = each.promise.isSubscribed && each.began.ends < this.#now.ends;
+    for (const each of owed) each.isDoubtful = each.promise.isSubscribed && each.began.turns < this.#now.turns;
     const isDoubtful = owed.some((each) => each.isDoubtful);
     const release = owed.some(({ began, promise }) => promise.isSubscribed && began.turns < this.#now.turns)
       ? hold?.()
