@@ -189,7 +189,7 @@ export const MUTANTS: readonly Mutant[] = [
     seed: 3,
     where: { only: ['run'] },
     breaks: ['released once', 'one run per attempt', 'no stale write', 'attempts are bounded'],
-    tampering: lua('settle', [`return 'settled'`, `${RELEASE_AGAIN} return 'settled'`]),
+    tampering: lua('settle', ['changes.holder = task.holder', `${RELEASE_AGAIN} changes.holder = task.holder`]),
   },
   {
     name: 'requeue loop: what is not needed any more goes back to its queue',
