@@ -31,7 +31,7 @@ async function openStores(redis, prefix, { isFull, startWorkflow }) {
   const agent = { agent_id: 'ann', agent_name: 'ann', capabilities, capacity, tags: ['gpu'], metadata: {} };
   await stores.agents.join(agent, holder, 'full', 3_600_000);
   const openings = [{ name: 'job', slots: capacity, urgent: capacity }];
-  await stores.tasks.setOpenings({ agent: 'ann', instance: holder, capabilities: openings });
+  await stores.tasks.setOpenings({ instance: holder, capabilities: openings });
   if (isFull) await redis.sadd(keys.held(holder), 'long');
   return { ...stores, workflow: await startWorkflow?.(stores, 'flow') };
 }

@@ -96,7 +96,7 @@ export function limitStep(chance: Chance, model: TaskModel): Step {
   if (draw < 81 && limited !== undefined) return one({ do: 'cancel', id: limited, how: CANCEL });
   if (draw < 82) {
     const capabilities = [{ name: 'build', slots: chance.one([0, 3]), urgent: 3, prefetch: 5 }];
-    return one({ do: 'setOpenings', agent: 'ben', instance: 'ben-1', capabilities });
+    return one({ do: 'setOpenings', instance: 'ben-1', capabilities });
   }
   if (draw < 91) return { pass: chance.one([1, 100, 300, 1500]) };
   return one({ do: 'release', limit: chance.one([3, 250]), assigns: chance.hit(0.5) });

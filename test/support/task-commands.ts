@@ -383,7 +383,7 @@ function randomOpenings(chance: Chance): Command {
   const capabilities = chance
     .some(CAPABILITIES, 2)
     .map((name) => ({ name, slots: chance.below(4), urgent: chance.below(5), prefetch: chance.one([0, 0, 2]) }));
-  return { do: 'setOpenings', agent, instance: `${agent}-1`, capabilities };
+  return { do: 'setOpenings', instance: `${agent}-1`, capabilities };
 }
 
 function randomGates(chance: Chance, { now }: TaskModel): Command {

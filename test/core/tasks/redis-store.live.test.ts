@@ -363,7 +363,7 @@ describeOnRedis('the task store on a real Redis', () => {
       expect(await stage.submitRun(lines)).toMatchObject(accepted);
       await live.register('ann-1');
       const capabilities = [{ name: 'build', slots: 1, urgent: 1 }];
-      await stage.store.setOpenings({ agent: 'ann', instance: 'ann-1', capabilities });
+      await stage.store.setOpenings({ instance: 'ann-1', capabilities });
       let grant = await stage.claim('r.t0');
       let done = 0;
       for (;;) {

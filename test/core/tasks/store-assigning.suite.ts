@@ -9,7 +9,7 @@ export function testAssigning(stage: () => Stage): void {
     const instance = `${agent}-1`;
     await stage().world.register(instance);
     const capabilities = [{ name: 'build', slots, urgent, prefetch }];
-    expect(await stage().store.setOpenings({ agent, instance, capabilities })).toBe(true);
+    expect(await stage().store.setOpenings({ instance, capabilities })).toBe(true);
   };
   const submit = async (id: string, over: Partial<NewTask> = {}): Promise<ReadyTask> => {
     const answer = await stage().store.submit(aTask(id, over), aContext({ root: id }), 'd', true);

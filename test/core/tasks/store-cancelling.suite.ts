@@ -51,7 +51,6 @@ export function testCancellingTrees(stage: () => Stage): void {
       const { token } = await stage().claim('r.c');
       await world.register('ben-1');
       await store.setOpenings({
-        agent: 'ben',
         instance: 'ben-1',
         capabilities: [{ name: 'build', slots: 5, urgent: 5 }],
       });

@@ -28,9 +28,9 @@ export function redisRouting({ redis, execute }: TaskConnection): RoutingStore {
   }
 
   return {
-    async setOpenings({ agent, instance, capabilities }) {
+    async setOpenings({ instance, capabilities }) {
       const openings = capabilities.flatMap(({ name, slots, urgent, prefetch = 0 }) => [name, slots, urgent, prefetch]);
-      return (await execute(scripts.setOpenings, [agent, instance, ...openings])) === 1;
+      return (await execute(scripts.setOpenings, [instance, ...openings])) === 1;
     },
 
     async countPicks({ agent, holder = '', capabilities }) {

@@ -6,7 +6,6 @@ import type { PickCounts, PickKind } from './pick-lists.js';
 
 /** The number of directly assigned tasks that an agent accepts, per capability. */
 export interface Openings {
-  readonly agent: string;
   readonly instance: string;
   readonly capabilities: readonly {
     readonly name: string;

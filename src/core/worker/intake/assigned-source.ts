@@ -26,7 +26,6 @@ const ARRIVAL_MS = 250;
 
 export interface AssignedSourceDeps {
   readonly instance: CoreInstance;
-  readonly agentId: string;
   readonly capabilities: readonly string[];
   readonly scheduler: Scheduler;
   readonly onWork: (work: LocalWork) => void;
@@ -134,14 +133,14 @@ export class AssignedSource {
   }
 
   async #write(): Promise<void> {
-    const { instance, agentId } = this.#deps;
+    const { instance } = this.#deps;
     for (;;) {
       const capabilities = this.#openings();
       const serialized = JSON.stringify(capabilities);
       if (serialized === this.#written) return;
       this.#written = serialized;
       try {
-        await instance.ports.tasks.setOpenings({ agent: agentId, instance: instance.id, capabilities });
+        await instance.ports.tasks.setOpenings({ instance: instance.id, capabilities });
       } catch (error) {
         // An unavailable Redis assigns no tasks, and the openings are deleted when the agent leaves.
         if (this.#state === 'closed') return;

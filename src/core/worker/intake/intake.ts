@@ -146,13 +146,7 @@ export class Intake {
       onWork,
       onChange: update,
     });
-    this.#assigned = new AssignedSource({
-      instance,
-      agentId,
-      capabilities,
-      scheduler,
-      onWork,
-    });
+    this.#assigned = new AssignedSource({ instance, capabilities, scheduler, onWork });
     this.#picks = new PickSource(instance, agentId, scheduler, this.#assigned);
     this.#lent = new LentSlots({
       agents: ports.agents,

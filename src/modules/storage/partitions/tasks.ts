@@ -357,11 +357,10 @@ const idOf = ({ id }: { readonly id: string }): string => id;
  * An agent's share of slots for direct assignment in one partition. Shares differ by at most one, and the remainder
  * goes to different partitions for different agents.
  */
-function shareOf({ agent, instance, capabilities }: Openings, partition: number, partitions: number): Openings {
+function shareOf({ instance, capabilities }: Openings, partition: number, partitions: number): Openings {
   const turn = [...instance].reduce((code, letter) => code + letter.charCodeAt(0), partition) % partitions;
   const share = (slots: number): number => Math.floor((slots + turn) / partitions);
   return {
-    agent,
     instance,
     capabilities: capabilities.map(({ name, slots, urgent, prefetch = 0 }) => ({
       name,

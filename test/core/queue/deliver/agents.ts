@@ -103,7 +103,7 @@ export async function stall({ instance: { ports, config } }: Client, former: Age
   await beat();
   if (kind === 'full') {
     await bus.declare(assignedTopology(instance.config.MUSTER_PREFIX, holder));
-    await tasks.setOpenings({ agent: id, instance: holder, capabilities: [{ name: 'job', slots: 1, urgent: 1 }] });
+    await tasks.setOpenings({ instance: holder, capabilities: [{ name: 'job', slots: 1, urgent: 1 }] });
   }
   const beats = repeat('lease', beat, { clock, emitter: instance.emitter, everyMs: 5000 });
   void beats.start();

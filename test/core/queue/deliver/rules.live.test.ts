@@ -128,7 +128,7 @@ async function gets(
       instance === BUS_ANN ? 'bus' : 'full',
       LEASE_MS,
     );
-    await tasks.setOpenings({ agent, instance, capabilities: [{ name: 'build', slots: 1, urgent: 1 }] });
+    await tasks.setOpenings({ instance, capabilities: [{ name: 'build', slots: 1, urgent: 1 }] });
   }
   // A retry is listed, and so can take every path.
   const { token } = await start(stores, failsOn, aTask('t', task));

@@ -217,7 +217,7 @@ export function testLists(fleet: () => Fleet): void {
       for (const agent of ['ann', 'bob']) {
         await fleet().join(agent, { capacity: 1, tags: ['gpu'] }, agent === 'ann' ? 0 : 1);
         const capabilities = [{ name: 'build', slots: 1, urgent: 1 }];
-        await tasks.setOpenings({ agent, instance: fleet().instanceOf(agent), capabilities });
+        await tasks.setOpenings({ instance: fleet().instanceOf(agent), capabilities });
       }
       const run = aRunOf('r', ['a', 'b after a', 'c after a'], { requires: 'gpu', priority: 1 });
       await tasks.submitRun({ run: 'r', tasks: run, labels: {}, digest: 'd', append: false }, aContext({ root: 'r' }));
