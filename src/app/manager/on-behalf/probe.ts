@@ -1,7 +1,7 @@
 // The breaker check for a task that an HTTP or bus-only agent has claimed. The result of a probe may be reported to
 // another process, so the probe stays reserved for as long as the agent holds the task.
 
-import { isOwnBlocking, reserveProbes } from '../../../core/policies/breakers/capability.js';
+import { isLeftToOthers, reserveProbes } from '../../../core/policies/breakers/capability.js';
 import { breakerOwner } from '../../../core/policies/breakers/owner.js';
 import { isProbeStuck } from '../../../core/policies/breakers/stuck-probe.js';
 import type { ClaimedTask } from '../../../core/queue/attempt/claimed.js';
@@ -27,9 +27,7 @@ export async function passesBreakers(instance: Instance, holder: string, task: C
   const isStuck = () => isProbeStuck(instance, { id, root: task.root, agent: of.agent, release: of.release });
   const probes = await reserveProbes(breakers, of, { by: proberOf(holder, token), isRunning, isStuck });
   if (!(probes instanceof Error)) return true;
-  const isRouted = task.message.route === 'least-connections' && task.message.assigned_to === undefined;
-  // Routing does not see the breaker of a replica, and could choose the replica again.
-  if (isRouted && isOwnBlocking(breakers, of) && (await ports.agents.find(of.agent))?.instance === holder) {
+  if (isLeftToOthers(breakers, of, task.message.assigned_to)) {
     await decline(instance, task.grant, undefined, holder);
     return false;
   }

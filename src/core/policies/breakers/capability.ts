@@ -41,9 +41,9 @@ export function ownProbeIn({ known }: Breakers, { capability, agent }: AgentCapa
   return known.isOpen(own) ? (known.triedIn(own) ?? Number.POSITIVE_INFINITY) : undefined;
 }
 
-/** Whether the agent's own breaker allows no probe for now, so that the store routes no task to the agent. */
-export function isOwnBlocking(breakers: Breakers, of: AgentCapability): boolean {
-  return (ownProbeIn(breakers, of) ?? 0) > CLOCK_ERROR_MS;
+/** Whether the agent's own breaker refuses a task that any other agent could run now, so that it must be declined. */
+export function isLeftToOthers(breakers: Breakers, of: AgentCapability, address: string | undefined): boolean {
+  return address === undefined && (ownProbeIn(breakers, of) ?? 0) > CLOCK_ERROR_MS;
 }
 
 /**

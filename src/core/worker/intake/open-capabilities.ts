@@ -19,7 +19,7 @@ import {
 import {
   breakerRulesWith,
   count,
-  isOwnBlocking,
+  isLeftToOthers,
   openOf,
   ownProbeIn,
   reserveProbes,
@@ -194,8 +194,8 @@ export class OpenCapabilities {
     const { instance, agentId: agent } = this.#deps;
     if (instance.breakers.known.isQuiet || this.#probes.has(task!.grant.id)) return false;
     const { capability, parameters, assigned_to } = task!.message;
-    if (assigned_to !== undefined || isCompensation(task!.grant.id, parameters)) return false;
-    return isOwnBlocking(instance.breakers, { capability, agent });
+    if (isCompensation(task!.grant.id, parameters)) return false;
+    return isLeftToOthers(instance.breakers, { capability, agent }, assigned_to);
   }
 
   /** The offer that an attempt runs. It defers the task during a pause, or if a breaker is open and it is no probe. */

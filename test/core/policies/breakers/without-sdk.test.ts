@@ -107,6 +107,26 @@ it('excludes only a failing HTTP agent, not an SDK agent, and shows that in its 
   expect(w.seen('breaker.opened', { breaker: FLEET })).toEqual([]);
 });
 
+it('a task that an HTTP agent claims just as its breaker opens goes to another agent, without waiting for the probe', async () => {
+  const bad = await overHttp('bad');
+  const { breakers, emitter } = w.client.instance;
+  const stop = emitter.on(({ event }) => {
+    if (event !== 'task.started') return;
+    stop();
+    const since = breakers.known.now();
+    breakers.known.presume('mill@bad', { state: 'open', version: 1, since, trips: 1, tryAt: since + 6e5, by: 'api' });
+  });
+  const task = await w.client.submit('mill');
+  expect(await bad.claim({ wait_seconds: 1 })).toEqual([]);
+  expect(breakers.known.isOpen('mill@bad')).toBe(true);
+  expect((await w.client.task(task.id))?.status).not.toBe('retrying');
+  await w.join(
+    'good',
+    capability('mill').handle(() => 'good'),
+  );
+  expect(await w.client.result(task)).toBe('good');
+});
+
 it('an addressed task waits for the breaker, and can be the probe', async () => {
   const agent = await overHttp('ann');
   const tasks = await submitMany(8, { assignedTo: 'ann' });
