@@ -430,7 +430,7 @@ export class Client {
 
   /**
    * Lists all tasks, or up to `limit`, whose dependencies are done and that no agent has started, ordered by
-   * priority and then by time spent ready. `dispatched` means that the task's message is in RabbitMQ.
+   * priority and then by time spent ready. `dispatched` means that the task is in a queue.
    */
   async getReadyTasks(options: { limit?: number; labels?: LabelFilter } = {}): Promise<readonly ReadyForWork[]> {
     checkOptions('getReadyTasks', options, { limit: true, labels: true });

@@ -19,7 +19,7 @@ import { lockName } from '../policies/locks/contract.js';
 import { requiredTags } from '../queue/routing/contract.js';
 import { untrusted } from '../queue/task/untrusted/contract.js';
 
-/** All task states; the last three are final. 'dispatched' is a ready task whose message the broker confirmed. */
+/** All task states; the last three are final. 'dispatched' is a ready task that is in a queue of RabbitMQ or Redis. */
 export const TASK_STATES = [
   'blocked',
   'scheduled',

@@ -164,7 +164,7 @@ describe('an address', () => {
     await publish('ann', 'in-time');
     await world.advance(0.3 * HOUR_MS);
     await expect(publish('ann', 'too-late')).rejects.toMatchObject({ code: 'UNROUTABLE' });
-    expect(await world.client.task('in-time')).toMatchObject({ status: 'ready', assigned_to: 'ann' });
+    expect(await world.client.task('in-time')).toMatchObject({ status: 'dispatched', assigned_to: 'ann' });
   });
 
   it('counts that day from the latest departure', async () => {

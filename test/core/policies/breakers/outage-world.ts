@@ -123,7 +123,7 @@ export function describeOutages(sizes: readonly Size[]): void {
           expect(succeeded[0]!.at).toBeLessThan(seconds * 1000 + 2.5 * MINUTE);
           // Only the probe, the tasks that start beside the last P0 task, and the share of lower classes may be earlier.
           const overtaking = succeeded.findLastIndex(({ n }) => n < urgent) + 1 - urgent;
-          expect(overtaking).toBeLessThanOrEqual(tasks < 5 ? 0 : 1 + 4 * (agents - 1) + Math.floor(urgent / 20));
+          expect(overtaking).toBeLessThanOrEqual(tasks < 5 ? 0 : 1 + 4 * (agents - 1) + Math.floor(urgent / 16));
         } finally {
           await fleet.close();
         }

@@ -3,7 +3,7 @@
 import type { ErrorRecord } from '../../../../base/errors/record.js';
 import type { TaskReason, TaskState } from '../../../tasks/contract.js';
 
-/** The stored states. 'dispatched' is derived: a ready task whose message the broker confirmed. */
+/** The stored states. 'dispatched' is derived: a ready task with a confirmed message or a list entry. */
 export type StoredState = Exclude<TaskState, 'dispatched'>;
 
 /** The error that is stored with a cancelled task. */
