@@ -82,7 +82,7 @@ x-scraped: &scraped
 # Each server runs as its image's user, which owns the directory that initializes a new volume.
 x-rabbitmq: &rabbitmq
   <<: *safe
-  image: rabbitmq:4.3-management
+  image: rabbitmq:4.4-management
   user: rabbitmq
   tmpfs: ['/tmp:mode=1777', '/var/log/rabbitmq:mode=1777']
   stop_grace_period: 60s
@@ -123,7 +123,7 @@ services:
       context: ../..
       target: muster
     # Without POSTGRES_ADMIN_URL, all processes share the login in MUSTER_POSTGRES_URL.
-    command: access apply --agents /etc/muster/agents.yaml --address-policy if-new --redis --rotate ${MUSTER_POSTGRES_URL:+${POSTGRES_ADMIN_URL:+--postgres}}
+    command: access apply --agents /etc/muster/agents.yaml --redis --rotate ${MUSTER_POSTGRES_URL:+${POSTGRES_ADMIN_URL:+--postgres}}
     restart: on-failure:5
     healthcheck: { disable: true }
     env_file: .env

@@ -10,6 +10,9 @@ export const OVER_HTTP = 'http:';
 /** The prefix of a manager that runs in an agent's process, because there is no other. */
 export const STAND_IN = 'manager-standin';
 
+export const isApiServer = (instance: string): boolean => agentOf(instance) === 'api';
+export const isManager = (instance: string): boolean => /^manager-[a-z0-9]+$/.test(instance);
+
 export const isStandIn = (manager: string): boolean => manager.startsWith(STAND_IN);
 
 /**

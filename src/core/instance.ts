@@ -333,13 +333,13 @@ export abstract class CoreInstance {
 
   async #registerFormats(): Promise<void> {
     const { formats, postgres } = this.ports;
-    const register = async (format: number) => this.#unregisterFormats.push(await formats.register(this.id, format));
-    await waitForAll(formatsRead(postgres !== undefined).map(register));
+    const registering = formatsRead(postgres !== undefined).map((format) => formats.register(this.id, format));
+    const keep = async (registered: Promise<Cancel>) => this.#unregisterFormats.push(await registered);
+    await waitForAll([...registering, formats.registerVersion(this.id)].map(keep));
   }
 
   async #requireCurrentFleet(): Promise<void> {
-    // Like API keys, the list of processes is closed to the logins of agents and publishers.
-    if (!(await this.ports.permissions?.allows('apiKeys'))) return;
+    if (this.ports.redis === undefined) return;
     const outdated = await this.ports.formats.outdated();
     if (outdated.length > 0) throw EarlierVersion(list(outdated));
   }

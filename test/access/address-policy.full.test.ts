@@ -1,4 +1,5 @@
 // The policy that keeps tasks for unknown agent ids, on a private RabbitMQ: its effect, who sets it, and what doctor says.
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -62,7 +63,7 @@ describe('a new installation', () => {
   const prefix = newPrefix();
   let w: World;
   beforeAll(async () => {
-    expect(await apply(prefix, '--address-policy', 'if-new')).toMatchObject({ code: 0 });
+    expect(await apply(prefix)).toMatchObject({ code: 0 });
     w = await world({ prefix, amqpUrl: services.amqpUrl, redisUrl: services.redisUrl });
     await w.manager();
   });
@@ -126,18 +127,18 @@ describe('a new installation', () => {
   });
 
   it.each([
-    [{ 'max-length': 1 }, 'instead of'],
-    [{ 'alternate-exchange': 'elsewhere' }, 'an alternate exchange other than'],
-  ])('has doctor warn about a later policy with %j', async (definition, cause) => {
+    [{ 'max-length': 1 }, 'set_policy --priority=1 '],
+    [{ 'alternate-exchange': 'elsewhere' }, "from the policy 'later'"],
+  ])('has doctor warn about a later policy with %j', async (definition, next) => {
     await setPolicy('later', { pattern: `^${prefix}.agent$`, definition });
-    expect(await doctor(prefix)).toMatchObject({ level: 'warning', cause: expect.stringContaining(cause) });
+    expect(await doctor(prefix)).toMatchObject({ level: 'warning', next: expect.stringContaining(next) });
     await management().delete('/policies/%2F/later');
   });
 
   it('returns tasks for unknown ids once the policy is removed', async () => {
     await management().delete(`/policies/%2F/${prefix}-address`);
     expect(await publish('stranger', 'late')).toBe('returned');
-    expect(await doctor(prefix)).toMatchObject({ level: 'ok', cause: expect.stringContaining('others are returned') });
+    expect(await doctor(prefix)).toMatchObject({ level: 'warning', effect: expect.stringContaining('lost') });
   });
 });
 
@@ -145,12 +146,11 @@ describe('an existing installation', () => {
   const prefix = newPrefix();
   beforeAll(() => apply(prefix));
 
-  it('gets the policy only on request', async () => {
-    expect(await apply(prefix, '--address-policy', 'if-new')).toMatchObject({ code: 0 });
-    expect(await apply(prefix, '--address-policy', 'sometimes')).toMatchObject({ code: 2 });
-    expect((await apply(prefix, '--address-policy', 'always', '--dry-run')).out).toContain('+ policy');
+  it('gets the policy if it lacks it', async () => {
+    await management().delete(`/policies/%2F/${prefix}-address`);
+    expect(await apply(prefix, '--dry-run')).toMatchObject({ code: 0, out: expect.stringContaining('+ policy') });
     expect(await policyOf(prefix)).toBeUndefined();
-    await apply(prefix, '--address-policy', 'always');
+    await apply(prefix);
     expect(await policyOf(prefix)).toMatchObject(addressPolicy(prefix));
   });
 
@@ -178,8 +178,7 @@ describe("an operator's policy", () => {
       definition: { 'max-length': 1, overflow: 'reject-publish', 'alternate-exchange': 'theirs' },
     });
     const named = expect.stringContaining("the policy 'theirs'");
-    expect(await apply(prefix, '--address-policy', 'always')).toMatchObject({ code: 2, err: named });
-    expect(await apply(prefix, '--address-policy', 'if-new')).toMatchObject({ code: 0, out: named });
+    expect(await apply(prefix)).toMatchObject({ code: 2, err: named });
     expect(await policyOf(prefix)).toBeUndefined();
     await management().delete('/policies/%2F/theirs');
   });
@@ -189,12 +188,12 @@ describe("an operator's policy", () => {
     const definition = { 'queue-mode': 'lazy', 'max-length': 8_000_000, overflow: 'reject-publish' };
     const setDefault = (priority: number) => setPolicy('default', { pattern: `^${prefix}`, priority, definition });
     await setDefault(1);
-    await apply(prefix, '--address-policy', 'if-new');
+    await apply(prefix);
     expect(await policyOf(prefix)).toMatchObject({ ...addressPolicy(prefix), priority: 2 });
-    expect((await apply(prefix, '--address-policy', 'always')).out).toContain('Nothing to change.');
+    expect((await apply(prefix)).out).toContain('Nothing to change.');
 
     await setDefault(5);
-    await apply(prefix, '--address-policy', 'always');
+    await apply(prefix);
     expect(await management().get('/exchanges/%2F')).toContainEqual(
       expect.objectContaining({ name: `${prefix}.agent`, policy: `${prefix}-address` }),
     );
@@ -204,14 +203,14 @@ describe("an operator's policy", () => {
   it('is not replaced if it has the same name', async () => {
     const prefix = newPrefix();
     await setPolicy(`${prefix}-address`, { pattern: '^theirs$' });
-    expect(await apply(prefix, '--address-policy', 'always')).toMatchObject({ code: 2 });
+    expect(await apply(prefix)).toMatchObject({ code: 2 });
     expect(await policyOf(prefix)).toMatchObject({ pattern: '^theirs$' });
   });
 
   it('is no obstacle if it applies only to queues', async () => {
     const prefix = newPrefix();
     await setPolicy('queues', { pattern: `^${prefix}`, 'apply-to': 'queues' });
-    await apply(prefix, '--address-policy', 'if-new');
+    await apply(prefix);
     expect(await policyOf(prefix)).toMatchObject(addressPolicy(prefix));
   });
 });
@@ -222,6 +221,30 @@ itUnless(missingProgram('rabbitmqctl', hasRabbitmqctl))("the manual's command se
   await rabbitmqctlOf(services)!(...words);
   expect(await policyOf('muster')).toMatchObject(addressPolicy('muster'));
 });
+
+itUnless(missingProgram('rabbitmqctl', hasRabbitmqctl))(
+  'the rendered script changes no user that is correct',
+  async () => {
+    const prefix = newPrefix();
+    const [own, secrets] = [join(folder, 'one.json'), join(folder, prefix)];
+    writeFileSync(own, JSON.stringify({ agents: [{ id: 'ann', capabilities: ['work'] }], users: [] }));
+    await apply(prefix, '--agents', own);
+    const render = ['access', 'render', '--agents', own, '--secrets', secrets, '--format', 'script'];
+    const { out: script } = await muster(render, settings(prefix));
+    const answers: Record<string, string> = { list_users: `"${prefix}.agent.ann"` };
+    for (const command of ['list_user_permissions', 'list_user_topic_permissions'])
+      answers[command] = (
+        await rabbitmqctlOf(services)!('-q', command, `${prefix}.agent.ann`, '--no-table-headers')
+      ).stdout;
+    // The program answers as the broker did, and prints every other command.
+    for (const [command, text] of Object.entries(answers)) writeFileSync(join(folder, command), text);
+    const program = `rabbitmqctl() { cat '${folder}'/"$2" 2>/dev/null || echo "$2"; }`;
+    const run = () => execFileSync('sh', ['-c', `${program}\n${script}`], { input: '', encoding: 'utf8' });
+    expect(run()).toBe('');
+    writeFileSync(join(folder, 'list_user_topic_permissions'), '');
+    expect(run()).toContain('set_topic_permissions');
+  },
+);
 
 it('a private RabbitMQ gets its initial policies only with new data', async () => {
   expect(await policyOf('initial')).toMatchObject(addressPolicy('initial'));

@@ -118,6 +118,63 @@ it('a publisher loses its access to Redis with redis: false', async () => {
   expect(await tryToRead({ redis: false })).toMatch(/no permissions/);
 });
 
+describe('a right that leaves the roster', () => {
+  const rosterWith = (capabilities: string[], events: boolean) => {
+    const users = [{ name: 'watcher', role: 'publisher', events }];
+    writeFileSync(file('shop.json'), JSON.stringify({ agents: [{ id: 'shop', capabilities }], users }));
+  };
+  const connect = (name: string) => {
+    const user = `${locked.prefix}.${name}`;
+    const password = (JSON.parse(readFileSync(secrets, 'utf8')) as Record<string, string>)[user];
+    return strangerAt(Object.assign(new URL(locked.services.amqpUrl!), { username: user, password }).href);
+  };
+  beforeEach(async () => {
+    rosterWith(['pack', 'ship'], true);
+    await apply('shop');
+    expect(await muster(['topology', 'apply', '--agents', file('shop.json')], env)).toMatchObject({ code: 0 });
+  });
+
+  it('is named', async () => {
+    rosterWith(['pack'], true);
+    expect((await apply('shop', '--dry-run')).notes).toEqual([
+      expect.stringMatching(/agent\.shop may no longer read from .*task\.ship\.p0/),
+    ]);
+  });
+
+  it('costs an agent that may submit anything one change, since each may disconnect it', async () => {
+    rosterWith(['pack'], true);
+    expect((await apply('shop')).changes).toEqual([`~ permissions of ${locked.prefix}.agent.shop`]);
+  });
+
+  it('stays while its login consumes by it, unless the change is forced', async () => {
+    const model = await connect('agent.shop');
+    await (await model.createChannel()).consume(`${locked.prefix}.task.ship.p2`, () => undefined);
+    rosterWith(['pack'], true);
+    await eventually(
+      () => muster(words('shop', '--dry-run'), env),
+      ({ code }) => code === 2,
+    );
+    expect(await refused('shop')).toMatch(/agent\.shop consumes .*task\.ship\.p2.*--force/);
+    expect(await apply('shop', '--force')).toMatchObject({ code: 0 });
+    await model.close().catch(() => undefined);
+  });
+
+  it('stays while its login would need it to subscribe again', async () => {
+    const password = (JSON.parse(readFileSync(secrets, 'utf8')) as Record<string, string>)[`${locked.prefix}.watcher`];
+    const login = { username: `${locked.prefix}.watcher`, password };
+    const AMQP_URL = Object.assign(new URL(locked.services.amqpUrl!), login).href;
+    const client = await locked.w.connect('watcher', { AMQP_URL, MUSTER_TOPOLOGY: 'check' });
+    await client.subscribe('order.paid', () => undefined);
+    rosterWith(['pack', 'ship'], false);
+    expect(await refused('shop')).toMatch(/watcher receives 'event\.order\.paid'.*events: true/);
+    await client.close();
+    await eventually(
+      () => muster(words('shop'), env),
+      ({ code }) => code === 0,
+    );
+  });
+});
+
 describe('--prune', () => {
   it('removes users that left the roster from both servers', async () => {
     const bob = `${locked.prefix}.agent.bob`;

@@ -16,7 +16,7 @@ jest.setTimeout(300_000);
 describe('a large roster', () => {
   const folder = mkdtempSync(join(tmpdir(), 'muster-large-'));
   const [roster, secrets] = [join(folder, 'roster.json'), join(folder, 'secrets.json')];
-  const capabilities = Array.from({ length: 60 }, (_, i) => `billing-invoice-step-${i}`);
+  const capabilities = Array.from({ length: 200 }, (_, i) => `billing-invoice-step-${i}`);
   const named = expect.stringMatching(/1,024 bytes.*pool\.desk \(\d+ bytes\).*'billing-\*'/);
   let locked: LockedWorld;
   let version: string;
@@ -52,8 +52,8 @@ describe('a large roster', () => {
     return muster(['access', 'apply', ...words], locked.environment);
   }
 
-  it.each(['4.2.8', '4.3.2', '4.4.0'])('is refused before any change on RabbitMQ %s', async (reported) => {
-    expect(await applyOn(reported, '--address-policy', 'if-new')).toMatchObject({ code: 2, err: named });
+  it.each(['4.2.8', '4.3.2', '4.4.0', '4.4.2'])('is refused before any change on RabbitMQ %s', async (reported) => {
+    expect(await applyOn(reported)).toMatchObject({ code: 2, err: named });
     const redis = new Redis(locked.services.redisUrl!);
     const user = await redis.call('ACL', 'GETUSER', `${locked.prefix}.pool.desk`).finally(() => redis.disconnect());
     expect([changes, user, existsSync(secrets)]).toEqual([[], null, false]);
@@ -61,6 +61,17 @@ describe('a large roster', () => {
 
   it.each(['3.10.8', '4.2.7', '4.3.1'])('is only warned about on RabbitMQ %s', async (reported) => {
     expect(await applyOn(reported, '--dry-run')).toMatchObject({ code: 0, out: named });
+  });
+
+  it.each([
+    ['4.3.7', 2],
+    ['4.3.8', 0],
+    ['4.4.1', 2],
+    ['4.4.2', 0],
+  ])('with 60 capabilities, on RabbitMQ %s, exits with %i', async (reported, code) => {
+    const smaller = join(folder, 'smaller.json');
+    writeFileSync(smaller, JSON.stringify({ agents: [{ id: 'desk', capabilities: capabilities.slice(0, 60) }] }));
+    expect(await applyOn(reported, '--dry-run', '--agents', smaller)).toMatchObject({ code });
   });
 
   it('stays applied after an upgrade of RabbitMQ, as long as its permissions do not change', async () => {

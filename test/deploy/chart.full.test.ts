@@ -217,11 +217,6 @@ describe('for any values', () => {
     );
   });
 
-  holds('the setup gives only a new installation the address policy', (site) => {
-    for (const { spec } of site.component('setup'))
-      expect(spec.initContainers![0]!.args!.join(' ')).toContain('--address-policy if-new');
-  });
-
   holds('the setup changes no password at an external server unless it is told to', (site) => {
     const { rabbitmq, redis, postgres, passwords } = site.values;
     for (const { spec } of site.component('setup'))

@@ -144,10 +144,6 @@ describe('docker-compose', () => {
     expect([command!.includes('--postgres'), environment!.MUSTER_POSTGRES_URL]).toEqual([createsRoles, url]);
   });
 
-  withCompose('gives only a new installation the address policy', () => {
-    expect(servicesWith('').access!.command).toEqual(expect.arrayContaining(['--address-policy', 'if-new']));
-  });
-
   withCompose('publishes AMQP once and on loopback, even if the other ports are open', () => {
     writeFileSync(at('.env'), `${made}MUSTER_BIND=0.0.0.0\n`);
     const rendered = ['single', 'cluster'].map((profile) => JSON.parse(config(profile).out) as Compose);

@@ -569,11 +569,6 @@ describe('[describe] additional rules', () => {
     expect(printed).toBe(called);
   });
 
-  withKustomize.each(['dev', 'prod'])('only a new installation gets the address policy: %s', (overlay) => {
-    const { spec } = named(resources(overlay), 'Deployment', 'muster-topology').spec.template;
-    expect(spec.initContainers[0].args.join(' ')).toContain('--address-policy if-new');
-  });
-
   withKustomize('EKS can inject its region, unless blob-region requires one', () => {
     const declares = (name: string) =>
       JSON.stringify(named(resources(name), 'Deployment', 'muster-api')).includes('AWS_REGION');

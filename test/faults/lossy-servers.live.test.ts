@@ -6,8 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { agent, capability, connect, serve } from '../../src/index.js';
 import { type Services, startServices } from '../../src/interfaces/local/services.js';
+import { addressPolicy } from '../../src/modules/tenancy/server-users/address-policy.js';
 import { openManagement } from '../../src/modules/tenancy/server-users/management.js';
-import { redisLosses } from '../../src/modules/views/overview/server-rules.js';
+import { describeLosses, redisLosses } from '../../src/modules/views/overview/server-rules.js';
 import { environmentOf, json, muster } from '../interfaces/cli/terminal.js';
 import { eventually } from '../support/eventually.js';
 import { sharedManagementUrl } from '../support/shared-servers.js';
@@ -77,12 +78,48 @@ it('accepts servers that are declared disposable', async () => {
   await ann.stop();
 });
 
-it('accepts a Redis that has a replica, or that hides its configuration', () => {
-  expect(redisLosses([{ aof_enabled: '0', connected_slaves: '1' }, { aof_enabled: '0' }, {}])).toEqual([]);
+it('refuses a Redis that has only a replica, and names the settings of a provider first', () => {
+  const refusal = describeLosses(redisLosses([{ aof_enabled: '0', connected_slaves: '1' }], 'append-only'));
+  expect(refusal).toMatch(/append-only file is off.*MUSTER_REDIS_DURABILITY=provider-replicas.*\n {2}printf/);
 });
 
-it('accepts a Redis that is loading its append-only file after a restart', () => {
-  expect(redisLosses([{ aof_enabled: '0', connected_slaves: '0', loading: '1' }])).toEqual([]);
+it('accepts a Redis that hides its configuration, or is loading its append-only file after a restart', () => {
+  expect(redisLosses([{}, { aof_enabled: '0', loading: '1' }], 'append-only')).toEqual([]);
+});
+
+describe('a Redis whose provider keeps the data', () => {
+  beforeEach(() => w.redis.config('SET', 'appendonly', 'no'));
+  const needsOf = async (settings: object): Promise<string> =>
+    JSON.stringify((await json(['status'], { ...environmentOf(w), ...settings })).document.needs);
+
+  it('accepts work and new agents while it has no replica, which the status names', async () => {
+    const declared = { MUSTER_REDIS_DURABILITY: 'provider-replicas' };
+    await w.manager(declared);
+    const client = await w.connect('client', declared);
+    await w.join('ann', echo, {}, declared);
+    expect(await client.result(await client.submit('echo', 7))).toBe(7);
+    expect(await needsOf(declared)).toContain('Redis has no replica');
+    expect(await needsOf({ MUSTER_REDIS_DURABILITY: 'provider-log' })).toBe('[]');
+  });
+
+  it('is still refused if it evicts', async () => {
+    await w.redis.config('SET', 'maxmemory-policy', 'volatile-lru');
+    const refusal = await refusalOf(w.connect('client', { MUSTER_REDIS_DURABILITY: 'provider-log' }));
+    expect(refusal).toMatch(/volatile-lru.*parameter group/);
+  });
+});
+
+it('runs work with a login that may not run INFO, beside one that may, without seeing a restart', async () => {
+  await w.redis.call('ACL', 'SETUSER', 'blind', 'on', '>secret', '~*', '&*', '+@all', '-info');
+  const REDIS_URL = Object.assign(new URL(services.redisUrl!), { username: 'blind', password: 'secret' }).href;
+  await w.manager();
+  await w.join('ann', echo, {}, { REDIS_URL });
+  const client = await w.connect('client', { REDIS_URL });
+  expect(await client.result(await client.submit('echo', 7))).toBe(7);
+  expect(await json(['status'], { ...environmentOf(w), REDIS_URL })).toMatchObject({ code: 0 });
+  await w.manager({ REDIS_URL });
+  expect(await client.result(await client.submit('echo', 8, { delayMs: 2500 }))).toBe(8);
+  expect(w.seen('store.rewound')).toEqual([]);
 });
 
 it('refuses new work and continues accepted work while Redis evicts', async () => {
@@ -113,13 +150,17 @@ describe('a policy of RabbitMQ', () => {
   const setPolicy = (definition: object, pattern = `^${w.prefix}`, kind = 'policies') =>
     management().put(`/${kind}/%2F/${w.prefix}`, { pattern, definition, 'apply-to': 'queues' });
   const start = () => refusalOf(w.connect('client', withManagement()));
+  const addressPath = () => `/policies/%2F/${addressPolicy(w.prefix).name}`;
+  beforeEach(() => management().put(addressPath(), addressPolicy(w.prefix)));
   afterEach(async () => {
+    await management().delete(addressPath());
     for (const kind of ['policies', 'operator-policies']) await management().delete(`/${kind}/%2F/${w.prefix}`);
   });
 
   it.each([
     ['policies', { 'message-ttl': 3_600_000 }],
     ['policies', { 'max-length': 1000 }],
+    ['policies', { 'delivery-limit': 3 }],
     ['operator-policies', { expires: 3_600_000 }],
   ])('among the %s with %j is refused, until it excludes the installation', async (kind, definition) => {
     await setPolicy(definition, undefined, kind);
@@ -129,6 +170,11 @@ describe('a policy of RabbitMQ', () => {
     expect(`${w.prefix}-other.orders`).toMatch(new RegExp(pattern!));
     await setPolicy(definition, pattern, kind);
     expect(await start()).toBe('');
+  });
+
+  it('for unknown agent ids is required', async () => {
+    await management().delete(addressPath());
+    expect(commandIn(await start())).toMatch(`--apply-to exchanges ${w.prefix}-address '^${w.prefix}[.]agent$'`);
   });
 
   it('that refuses publishers when a queue is full is accepted', async () => {

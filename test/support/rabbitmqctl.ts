@@ -15,7 +15,7 @@ const PLACES = [
 export const hasRabbitmqctl = process.platform === 'linux' && PLACES.some((path) => existsSync(path));
 
 /** undefined: not possible here, as for a broker in a container. */
-export function rabbitmqctlOf(services: Services): ((...args: string[]) => Promise<unknown>) | undefined {
+export function rabbitmqctlOf(services: Services): ((...args: string[]) => Promise<{ stdout: string }>) | undefined {
   const environment = `/proc/${services.pids.rabbitmq}/environ`;
   const program = PLACES.find((path) => existsSync(path));
   if (program === undefined || !existsSync(environment)) return undefined;

@@ -28,7 +28,7 @@ spec:
       initContainers:
         - name: access
           image: muster:0.8.0-dev
-          args: [access, apply, --agents, /etc/muster/agents.yaml, --redis, --rotate, --address-policy, if-new]
+          args: [access, apply, --agents, /etc/muster/agents.yaml, --redis, --rotate]
           envFrom:
             - configMapRef: { name: muster-settings }
             - secretRef: { name: muster-users }

@@ -95,7 +95,7 @@ passwords:
 rabbitmq:
   url: ''
   managementUrl: ''
-  server: { image: 'rabbitmq:4.3-management', memoryMi: 1024, storage: 5Gi }
+  server: { image: 'rabbitmq:4.4-management', memoryMi: 1024, storage: 5Gi }
 redis:
   url: ''
   server: { image: 'redis:8.2-alpine', memoryMi: 2048, storage: 5Gi }

@@ -7,7 +7,7 @@ import { errorMessage } from '../../base/errors/record.js';
 import { clientTls } from '../../base/net/tls.js';
 import type { Config } from '../../base/process/config.js';
 import { UNSUBSCRIBED } from '../../base/redis/channels.js';
-import { hasFailover, keyPrefix, openRedis, type RedisOptions } from '../../base/redis/client.js';
+import { hasFailover, keyPrefix, LOGIN_FAILED, openRedis, type RedisOptions } from '../../base/redis/client.js';
 import { systemClock, systemNames, systemRandom } from '../../base/time/clock.js';
 import type { Emitter } from '../../core/emitter.js';
 import { FeedStore } from '../../core/messaging/events/redis-store.js';
@@ -43,7 +43,9 @@ export async function openLivePorts(
   const redisAs = async (role: string, more: Partial<RedisOptions> = {}): Promise<Redis> => {
     const name = `${connection}${role}`.replaceAll(' ', '-');
     const redis = await openRedis({ url: config.REDIS_URL, tls, prefix, name, ...more });
-    return redis.on(UNSUBSCRIBED, (error) => emitToAll('loop.failed', { loop: 'notices', error: errorMessage(error) }));
+    const reportAs = (loop: string) => (error: unknown) =>
+      emitToAll('loop.failed', { loop, error: errorMessage(error) });
+    return redis.on(UNSUBSCRIBED, reportAs('notices')).on(LOGIN_FAILED, reportAs('renew the login at Redis'));
   };
   const postgres =
     config.MUSTER_POSTGRES_URL === undefined

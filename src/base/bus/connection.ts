@@ -213,10 +213,7 @@ export class Connection {
     return BrokerUnavailable(this.#failedAt ?? this.where, this.why || 'not connected yet', options);
   }
 
-  /**
-   * Waits up to `graceMs` for a clean close, then destroys the socket: amqplib's close() never settles if the peer is
-   * gone.
-   */
+  /** Waits up to `graceMs` for a clean close, then destroys the socket: a silent peer is noticed only by its heartbeat. */
   async close(graceMs: number): Promise<void> {
     if (this.state === 'closed') return;
     const model = this.model;
@@ -226,7 +223,7 @@ export class Connection {
       this.#abort?.abort();
       return;
     }
-    await within(this.#options.clock, graceMs, Promise.race([model.close(), this.#ended]));
+    await within(this.#options.clock, graceMs, model.close());
     destroySocket(model);
   }
 
@@ -271,7 +268,7 @@ export class Connection {
       clientProperties: { connection_name: name, product: 'muster' },
     };
     try {
-      const model = await dial(url, settings);
+      const model = await dial(url, settings, (error) => this.#options.onProblem('login', error));
       const ended = this.#watch(model);
       // amqplib handles the frames that arrive with the end of the handshake before anyone can listen for 'close'.
       if (this.#isClosed() || hasEnded(model)) {

@@ -245,8 +245,6 @@ export class ChannelPool {
       this.#all.delete(channel);
       return;
     }
-    // amqplib's promise never settles if the connection is lost before the response.
-    const closed = new Promise<void>((resolve) => channel.amqp.once('close', resolve));
-    await Promise.race([channel.amqp.close(), closed]);
+    await channel.amqp.close();
   }
 }

@@ -1,7 +1,9 @@
-// Opens a connection with amqplib, and adds what amqplib lacks: UTF-8 credentials, and the reason for a refusal.
+// Opens a connection with amqplib, and adds what amqplib lacks: a password from a file, and the reason for a refusal.
+
 import { connect as connectPlain, type Socket } from 'node:net';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { type ChannelModel, connect, credentials } from 'amqplib';
+import { followPassword, passwordFileOf, readPassword } from '../net/password-file.js';
 import { emitTraceable, untraced } from '../telemetry/untraced.js';
 import { isCertificateLogin, mechanismRefusal } from './certificate-login.js';
 
@@ -9,14 +11,21 @@ import { isCertificateLogin, mechanismRefusal } from './certificate-login.js';
 export type DialSettings = Readonly<Record<string, unknown>> & { readonly timeout: number };
 
 /** Connects and logs in with the user and password of the address, or with the client certificate. */
-export async function dial(url: URL, settings: DialSettings): Promise<ChannelModel> {
-  const { user, password } = loginOf(url);
+export async function dial(
+  url: URL,
+  settings: DialSettings,
+  onLoginFailure?: (error: unknown) => void,
+): Promise<ChannelModel> {
+  const file = passwordFileOf(url.href);
+  const { user, password: inUrl } = loginOf(url);
+  const password = file === undefined ? inUrl : readPassword(file);
   const login = isCertificateLogin(url) ? credentials.external() : credentials.plain(user, password);
   try {
     const options = { ...settings, credentials: login };
     const model = await untraced(() => withTlsErrorListener(() => connect(url.href, options)));
     // The model only repeats the events of its connection.
     emitTraceable(model.connection as unknown as NodeJS.EventEmitter);
+    if (file !== undefined && onLoginFailure !== undefined) keepLoggedIn(model, file, password, onLoginFailure);
     return model;
   } catch (error) {
     const refusal = mechanismRefusal(error);
@@ -27,6 +36,16 @@ export async function dial(url: URL, settings: DialSettings): Promise<ChannelMod
     const closeText = await untraced(() => readCloseReason(url, settings, login)).catch(() => undefined);
     throw closeText === undefined ? error : new Error(closeText, { cause: error });
   }
+}
+
+/** RabbitMQ ignores the new secret unless the login expires, as an OAuth 2 token does. */
+function keepLoggedIn(model: ChannelModel, file: string, first: string, onFailure: (error: unknown) => void): void {
+  let password = first;
+  const renew = async (next: string): Promise<void> => {
+    await model.updateSecret(Buffer.from(next), 'the password file has changed');
+    password = next;
+  };
+  model.once('close', followPassword(file, { current: () => password, renew, onFailure }));
 }
 
 /**
@@ -48,7 +67,6 @@ function withTlsErrorListener<T>(open: () => T): T {
   }
 }
 
-/** User and password, with each byte of UTF-8 as one character: amqplib would otherwise encode 'ü' twice. */
 export function loginOf(url: URL): { readonly user: string; readonly password: string } {
   if (url.username === '' && url.password === '') return { user: 'guest', password: 'guest' };
   return { user: decoded(url.username), password: decoded(url.password) };

@@ -82,7 +82,7 @@ export const EarlierVersion = defineError(
   'EARLIER_VERSION',
   { status: 503, retryable: true },
   (processes: string) =>
-    `Agents or managers of an earlier version of Muster are running: ${processes}. They would leave tasks of this version waiting, so nothing was started. Stop all of them, and then start this version; publishers can continue meanwhile.`,
+    `Processes of an earlier version of Muster are running: ${processes}. They would leave tasks of this version waiting, so nothing was started. Stop all of them, and then start this version; publishers can continue meanwhile.`,
 );
 export const StoreUnavailable = defineError(
   'STORE_UNAVAILABLE',

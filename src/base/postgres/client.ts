@@ -5,6 +5,7 @@ import { markHandled } from '../async/mark-handled.js';
 import { Closed, InvalidConfig, PostgresUnavailable } from '../errors/errors.js';
 import { errorMessage } from '../errors/record.js';
 import { isStoreOutage } from '../errors/store-outage.js';
+import { passwordFileOf, readPassword } from '../net/password-file.js';
 import { type ClientTls, clientTls, isMissingRoot, withRootCertificate } from '../net/tls.js';
 import { isCertificateRefused } from '../net/unreachable.js';
 import { type Config, fromEnvironment } from '../process/config.js';
@@ -194,7 +195,8 @@ export class Postgres {
   }
 
   #open(): Pool {
-    const { tls, name, login } = this.#options;
+    const { url, tls, name, login } = this.#options;
+    const passwordFile = passwordFileOf(url);
     const { tls: withTls, rootCertificate, acceptsAnyName, ...address } = this.#address;
     const ssl = withTls && { ...tls, ...withRootCertificate(rootCertificate) };
     // Only with a CA for PostgreSQL alone: a shared or public CA also signs the certificates of other servers.
@@ -203,6 +205,7 @@ export class Postgres {
       // The driver reads PGUSER and PGPASSWORD too, but keeps the line end of a password that came from a file.
       password: fromEnvironment('PGPASSWORD'),
       ...address,
+      ...(passwordFile !== undefined && { password: () => readPassword(passwordFile) }),
       ...login,
       ssl: skipsName ? { ...ssl, checkServerIdentity: () => undefined } : ssl,
       application_name: name,

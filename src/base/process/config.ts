@@ -105,6 +105,10 @@ export const settings = z.object({
     description:
       'true: accept a Redis or RabbitMQ whose configuration loses work. For development and CI. Set it in all processes.',
   }),
+  MUSTER_REDIS_DURABILITY: z.enum(['append-only', 'provider-replicas', 'provider-log']).default('append-only').meta({
+    description:
+      "What keeps the data when Redis crashes. append-only: its append-only file, which is then required. provider-replicas: a managed service promotes a replica. provider-log: a managed service's own log, as in MemoryDB. Set it in all processes.",
+  }),
   MUSTER_STARTUP: z.enum(['fail', 'wait']).default('fail').meta({
     description:
       'wait: `connect()`, agents, managers, API servers, `muster access apply` and `muster topology apply` wait for missing servers, logins and queues instead of failing. Meanwhile the process is alive and not ready. From the CLI, managers, API servers and agents always wait for a server that is unreachable.',

@@ -4,6 +4,9 @@
 //   redis+cluster://[user:password@]host[:port],host[:port],...
 //   rediss+sentinel://... (TLS to Sentinels and Redis), rediss+cluster://...
 
+import { PASSWORD_FILE, passwordQueryOf } from '../net/password-file.js';
+import { list } from '../wording.js';
+
 export interface HostPort {
   readonly host: string;
   readonly port: number;
@@ -34,10 +37,11 @@ const PORTS = { sentinel: 26_379, cluster: 6379 } as const;
 export const isCluster = (url: string): boolean => SCHEME.exec(url)?.[2] === 'cluster';
 
 /** The address of a cluster of which `url` names one node. */
-export const asCluster = (url: string): string => url.replace(/^redis(s?):\/\/([^/?#]*).*/, 'redis$1+cluster://$2');
+export const asCluster = (url: string): string =>
+  url.replace(/^redis(s?):\/\/([^/?#]*).*/, (_, tls, node) => `redis${tls}+cluster://${node}${passwordQueryOf(url)}`);
 
 const HOST = /^(\[[0-9a-f:.]+\]|[a-z0-9._-]+)(?::(\d{1,5}))?$/i;
-const PARAMETERS = ['db', 'sentinel_password'];
+const PARAMETERS = ['db', 'sentinel_password', PASSWORD_FILE];
 const BAD_PERCENT = 'has an invalid percent-encoding';
 
 const NUMBER = /^\d{1,5}$/;
@@ -74,7 +78,7 @@ export function parseRedisUrl(url: string): RedisAddress | string {
     const login = { ...loginOf(given), tls: scheme[1] === 's' };
     if (kind === 'sentinel') return sentinelAddress(places, decodeURIComponent(name), query, login);
     // '/0' is allowed, since managed services show it.
-    if ((name !== '' && name !== '0') || query !== '')
+    if ((name !== '' && name !== '0') || new URLSearchParams(query).keys().some((key) => key !== PASSWORD_FILE))
       return 'has something after the nodes: a cluster has no other databases';
     return typeof places === 'string' ? places : { kind, nodes: places, ...login };
   } catch {
@@ -112,7 +116,7 @@ function sentinelAddress(
   if (typeof sentinels === 'string') return sentinels;
   const parameters = new URLSearchParams(query);
   const unknown = [...parameters.keys()].find((key) => !PARAMETERS.includes(key));
-  if (unknown !== undefined) return `has a parameter other than ${PARAMETERS.join(' and ')}`;
+  if (unknown !== undefined) return `has a parameter other than ${list(PARAMETERS)}`;
   const db = parameters.get('db') ?? '0';
   if (!NUMBER.test(db)) return 'has a db that is not a number';
   const sentinelPassword = parameters.get('sentinel_password');

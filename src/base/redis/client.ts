@@ -1,13 +1,16 @@
 // Opens Redis connections, which reconnect automatically with full jitter.
+
 import type { ConnectionOptions } from 'node:tls';
 import type { RedisOptions as CommonRedisOptions, Redis } from 'ioredis';
 import { exponentialMs } from '../async/backoff.js';
 import { StoreRefused, StoreUnreachable } from '../errors/errors.js';
+import { passwordFileOf } from '../net/password-file.js';
 import { isCertificateRefused } from '../net/unreachable.js';
 import { systemRandom } from '../time/clock.js';
 import { asCluster, parseRedisUrl, placeText, type RedisAddress, redactUrl } from './address.js';
 import { ClusterConnector, type SlotSearch } from './cluster.js';
 import { DirectConnector, SentinelsConnector } from './connectors.js';
+import { loginFromFile } from './rotating-login.js';
 import { slotOf, taggedPrefix } from './slot.js';
 import { StallTolerantRedis } from './stall-tolerant-redis.js';
 import { connectError } from './store-errors.js';
@@ -29,6 +32,9 @@ export interface RedisOptions {
   readonly signal?: AbortSignal | undefined;
   readonly onState?: (state: 'ready' | 'down', why?: string) => void;
 }
+
+/** Emitted on the connection, with the error, if the password in its file cannot be read or is refused. */
+export const LOGIN_FAILED = 'loginFailed';
 
 /** The same as for the broker, since both servers may still be starting. */
 const OPEN_MS = 10_000;
@@ -112,6 +118,8 @@ export async function openRedis(options: RedisOptions): Promise<Redis> {
   redis.on('ready', () => options.onState?.('ready'));
   redis.on('close', () => failInFlight(redis));
   try {
+    const passwordFile = passwordFileOf(options.url);
+    if (passwordFile !== undefined) loginFromFile(redis, passwordFile, (error) => redis.emit(LOGIN_FAILED, error));
     const isSingle = address.kind === 'single';
     await firstReady(redis, { isSingle, timeoutMs: options.openTimeoutMs ?? OPEN_MS, signal: options.signal });
     await redis.ping().catch((error: Error) => {

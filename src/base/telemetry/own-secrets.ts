@@ -17,12 +17,23 @@ type Variables = Readonly<Record<string, unknown>>;
 export const isSecretVariable = (name: string, listed: string): boolean =>
   name.startsWith('MUSTER_SECRET_') || listed.split(',').some((one) => one.trim() === name);
 
+/** By file: its current secret, and the one before, which may still be valid. */
+const fromFiles = new Map<string, readonly string[]>();
+
+/** Hides a secret that this process has read from a file. */
+export function hideSecret(file: string, secret: string): void {
+  const kept = fromFiles.get(file) ?? [];
+  if (secret.length >= MIN_LENGTH && kept[0] !== secret) fromFiles.set(file, [secret, ...kept.slice(0, 1)]);
+}
+
 /** Returns a function like redactText() that also hides the secrets among these variables and settings. */
 export function redactorFor(...sources: readonly Variables[]): (text: string) => string {
   let hidden: readonly string[] | undefined;
   return (text) => {
     hidden ??= secretsOf(sources);
-    return redactText(hidden.reduce((out, secret) => out.replaceAll(secret, REDACTED), text));
+    const all =
+      fromFiles.size === 0 ? hidden : [...fromFiles.values().flatMap((kept) => kept.flatMap(spellingsOf)), ...hidden];
+    return redactText(all.reduce((out, secret) => out.replaceAll(secret, REDACTED), text));
   };
 }
 

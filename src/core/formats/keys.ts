@@ -7,4 +7,8 @@ export const formatKeys = {
     (format: number, instance: string) => `instance:#format:${format}:${instance}`,
     'channel per instance and format; no messages. The subscription registers a stored format that the process reads',
   ),
+  versionChannel: key(
+    (version: string, instance: string) => `instance:#version:${version}:${instance}`,
+    'channel per instance; no messages. The subscription records the version of Muster that the process runs',
+  ),
 };

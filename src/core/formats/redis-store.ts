@@ -1,8 +1,13 @@
 // The store of formats. Each process subscribes to a channel for each of its formats. Subscriptions end with
 // their process, and outlive a loss of data. While a full Redis refuses them, a process without a lease is not listed.
+
 import type { Redis } from 'ioredis';
-import { keepsStoreConnection } from '../../base/instances.js';
+import { inBatches } from '../../base/in-batches.js';
+import { isApiServer, keepsStoreConnection, OVER_HTTP } from '../../base/instances.js';
+import { VERSION } from '../../base/process/version.js';
 import { Channels } from '../../base/redis/channels.js';
+import { mayRun } from '../../base/redis/commands.js';
+import { pairs } from '../../base/redis/fields.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { type Cancel, type Clock, systemClock } from '../../base/time/clock.js';
 import type { CoreKeys } from '../catalog.js';
@@ -12,6 +17,8 @@ import { DELIVERY_FORMAT, type Reader } from './store.js';
 export const RECONNECT_MS = 5000;
 /** What behind() reports in place of the processes that it cannot list. */
 export const UNLISTED = 'processes that this Redis user may not list';
+
+const BATCH_SIZE = 500;
 
 export class FormatStore {
   readonly #redis: Redis;
@@ -38,6 +45,11 @@ export class FormatStore {
     return this.#channels.listen(this.#keys.formatChannel(format, instance), () => undefined, onReconnect);
   }
 
+  /** Records the version of an instance, until it cancels or disconnects. */
+  registerVersion(instance: string): Promise<Cancel> {
+    return this.#channels.listen(this.#keys.versionChannel(VERSION, instance), () => undefined);
+  }
+
   /** The channels of all instances, without their common prefix. */
   async #channelNames(): Promise<string[] | undefined> {
     const family = this.#keys.instanceChannel('');
@@ -54,11 +66,16 @@ export class FormatStore {
     const names = await this.#channelNames();
     if (names === undefined) return undefined;
     const formats = new Map<string, number[]>();
+    const versions = new Map<string, string>();
     for (const name of names) {
+      const [, version, instance] = /^#version:([^:]+):(.+)$/.exec(name) ?? [];
+      if (instance !== undefined) versions.set(instance, version!);
       const [, format, registered] = /^#format:(\d+):(.+)$/.exec(name) ?? [];
       if (registered !== undefined) formats.getOrInsert(registered, []).push(Number(format));
     }
-    return [...formats.keys()].sort().map((name) => ({ name, formats: formats.get(name)! }));
+    return [...formats.keys()]
+      .sort()
+      .map((name) => ({ name, formats: formats.get(name)!, version: versions.get(name) }));
   }
 
   /**
@@ -77,20 +94,42 @@ export class FormatStore {
     return [...names].filter((name) => !this.#seen.get(name)?.formats.includes(format)).sort();
   }
 
-  /** The connected agents and managers of a version that would leave listed tasks waiting. */
+  /**
+   * The connected processes of a version that would leave listed tasks waiting: agents, managers, and API servers that
+   * may claim for an HTTP agent. The logins of agents and publishers do not see API servers.
+   */
   async outdated(): Promise<string[]> {
-    const earlier = ((await this.readers()) ?? []).filter(({ formats }) => !formats.includes(DELIVERY_FORMAT));
-    if (earlier.length === 0) return [];
-    const leased = await this.#leased();
-    return earlier.map(({ name }) => name).filter((name) => leased.has(name));
+    const { prefix, instanceChannel, formatChannel } = this.#keys;
+    const [[mayCount, mayList], leased] = await Promise.all([
+      mayRun(this.#redis, prefix, [
+        ['PUBSUB', 'NUMSUB'],
+        ['PUBSUB', 'CHANNELS'],
+      ]),
+      this.#instances(),
+    ]);
+    if (!mayCount) return [];
+    const readers = mayList && leased.some((name) => name.startsWith(OVER_HTTP)) ? await this.readers() : undefined;
+    const apiServers = (readers ?? []).map(({ name }) => name).filter(isApiServer);
+    const outdated: string[] = [];
+    for (const names of inBatches([...new Set([...leased.filter(keepsStoreConnection), ...apiServers])], BATCH_SIZE)) {
+      const channels = names.flatMap((name) => [instanceChannel(name), formatChannel(DELIVERY_FORMAT, name)]);
+      const reply = await withStoreErrors(() => this.#redis.call('PUBSUB', 'NUMSUB', ...channels), 'processes');
+      const isSubscribed = new Map(pairs(reply as string[]).map(([channel, count]) => [channel, Number(count) > 0]));
+      const isCurrent = (name: string) => isSubscribed.get(formatChannel(DELIVERY_FORMAT, name));
+      outdated.push(...names.filter((name) => isSubscribed.get(instanceChannel(name)) && !isCurrent(name)));
+    }
+    return outdated.sort();
   }
 
   /** The agents and managers with a lease, whether or not they are connected. HTTP and bus-only agents read nothing. */
-  #leased(): Promise<ReadonlySet<string>> {
+  async #leased(): Promise<ReadonlySet<string>> {
+    return new Set((await this.#instances()).filter(keepsStoreConnection));
+  }
+
+  #instances(): Promise<string[]> {
     return withStoreErrors(async () => {
       const [seconds] = await this.#redis.time();
-      const instances = await this.#redis.zrangebyscore(this.#keys.instances, Number(seconds) * 1000, '+inf');
-      return new Set(instances.filter(keepsStoreConnection));
+      return this.#redis.zrangebyscore(this.#keys.instances, Number(seconds) * 1000, '+inf');
     }, 'leases');
   }
 }

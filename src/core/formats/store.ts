@@ -16,4 +16,6 @@ export interface Reader {
   /** The name of its instance. */
   readonly name: string;
   readonly formats: readonly number[];
+  /** Of Muster. Absent for 0.7.0 and earlier, which recorded none. */
+  readonly version?: string | undefined;
 }

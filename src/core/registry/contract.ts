@@ -79,6 +79,9 @@ export const agentCard = z.looseObject({
   version: z.string().min(1).max(64).optional().meta({
     description: 'The version of the agent program. Versions are compared when a capability starts to fail.',
   }),
+  muster_version: z.string().min(1).max(64).optional().meta({
+    description: "The version of Muster's Python package, if the agent uses it.",
+  }),
   release: releaseName.optional().meta({
     description:
       'The release of its code, such as a commit. Work that waits stays on the release that began it, and new work goes to the current one. Ignored for a bus-only agent.',

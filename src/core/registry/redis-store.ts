@@ -2,7 +2,7 @@
 
 import type { Redis } from 'ioredis';
 import { inBatches } from '../../base/in-batches.js';
-import { isAlive, keepsStoreConnection } from '../../base/instances.js';
+import { isAlive, isManager, keepsStoreConnection } from '../../base/instances.js';
 import type { NameRange } from '../../base/name-range.js';
 import { Channels } from '../../base/redis/channels.js';
 import { type Command, serverTime, writeAll } from '../../base/redis/commands.js';
@@ -48,7 +48,6 @@ const scripts = {
 /** Keeps the run time of the scripts below a millisecond or two. */
 const AGENTS_PER_CALL = 250;
 const CHANNELS_PER_CALL = 1000;
-const MANAGER = /^manager-[a-z0-9]+$/;
 
 export interface AgentStoreOptions {
   readonly clock?: Clock;
@@ -194,7 +193,7 @@ export class RedisAgentStore implements AgentStore {
   async managers(): Promise<readonly string[]> {
     const now = await this.#time();
     const alive = await withStoreErrors(() => this.#redis.zrangebyscore(this.#keys.instances, `(${now}`, '+inf'));
-    return alive.filter((instance) => MANAGER.test(instance));
+    return alive.filter(isManager);
   }
 
   async needQueues(capabilities: readonly string[], max?: number): ReturnType<AgentStore['needQueues']> {

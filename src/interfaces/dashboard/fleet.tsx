@@ -10,6 +10,8 @@ import type { AgentRecord } from '../../core/registry/contract.js';
 import { type ShownStatus, shownStatus } from '../../core/registry/stalls.js';
 import type { Schedule } from '../../core/schedules/contract.js';
 import type { Autonomy } from '../../modules/automation/autonomy/contract.js';
+import type { Overview } from '../../modules/views/overview/contract.js';
+import { versionsLine } from '../../modules/views/overview/fleet-line.js';
 import type { listJournal } from '../operations/journal.js';
 import type { listQueues } from '../operations/queues.js';
 import { API_UNREACHABLE, get, mayOperate } from './api.js';
@@ -31,7 +33,7 @@ export function Fleet() {
       <h1>{agents.data === undefined ? 'Fleet' : `${count(online.length, 'agent')} online.`}</h1>
       {online.length > 0 && (
         <p class="soft">
-          {busy} of {count(slots, 'slot')} busy. <AutonomyShare />
+          {busy} of {count(slots, 'slot')} busy. <Versions /> <AutonomyShare />
         </p>
       )}
       <Breakers breakers={breakers} />
@@ -45,6 +47,11 @@ export function Fleet() {
       {mayOperate() && <Journal />}
     </>
   );
+}
+
+function Versions() {
+  const { data } = useLoad<Overview>('/api/v1/overview');
+  return data === undefined ? null : versionsLine(data);
 }
 
 let autonomy: { readonly at: number; readonly answer: Autonomy } | undefined;

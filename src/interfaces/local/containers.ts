@@ -12,7 +12,7 @@ const ENGINE_TIMEOUT_MS = 3_000;
 
 // The same tags as in deploy/, so that a laptop and a cluster run the same servers.
 export const IMAGES = {
-  rabbitmq: 'docker.io/library/rabbitmq:4.3-management',
+  rabbitmq: 'docker.io/library/rabbitmq:4.4-management',
   redis: 'docker.io/library/redis:8-alpine',
   postgres: 'docker.io/library/postgres:17.6-alpine',
 };

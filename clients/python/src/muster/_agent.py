@@ -2,6 +2,7 @@
 
 import asyncio
 import functools
+import importlib.metadata
 import inspect
 import logging
 import math
@@ -74,6 +75,11 @@ def _record(
 def _process_id(pid: int) -> str:
     """Shared by the agents of a process. Cached by `pid`, so that a forked process gets its own."""
     return uuid.uuid4().hex
+
+
+def _version_field() -> dict[str, str]:
+    """Empty if the package runs from its source, without being installed."""
+    return {"muster_version": found.version for found in importlib.metadata.distributions(name="muster")}
 
 
 def _setting(name: str) -> str:
@@ -338,7 +344,7 @@ class Agent(Listeners):
         if _processes.is_child:
             raise RuntimeError(f"Agent '{self.id}' was started in the child process of a handler")
         capabilities = [offer.record for offer in self._offers.values()]
-        card = {**self._card, "process_id": _process_id(os.getpid())}
+        card = {**self._card, "process_id": _process_id(os.getpid()), **_version_field()}
         waits = os.environ.get("MUSTER_STARTUP") == "wait"
         transport = Transport(find_endpoint(self._url, self._api_key), 0 if waits else _STARTUP_RETRY, self.id)
         card = {**card, "capacity": self._concurrency, "capabilities": capabilities}

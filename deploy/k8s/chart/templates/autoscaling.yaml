@@ -71,10 +71,13 @@ spec:
   scaleTargetRef: { name: {{ $target }} }
   minReplicaCount: {{ $min }}
   maxReplicaCount: {{ max $min $autoscaling.maxReplicas }}
+  {{- /* These apply only to scaling from and to zero. */}}
+  {{- if eq $min 0 }}
   pollingInterval: 15
   cooldownPeriod: 300
   {{- /* Muster learns of a release from its first pod. */}}
   initialCooldownPeriod: 300
+  {{- end }}
   fallback: { failureThreshold: 4, replicas: {{ max $min 1 }}, behavior: currentReplicasIfHigher }
   advanced:
     horizontalPodAutoscalerConfig:

@@ -20,7 +20,7 @@ data:
 {{- $root := .root }}
 {{- $model := $root.model }}
 {{- $access := dict "SETUP_ROSTER" (toJson $model.roster) "MUSTER_MANAGEMENT_URL" $model.servers.rabbitmq.managementUrl }}
-{{- $args := list "access" "apply" "--agents" "/tmp/agents.yaml" "--address-policy" "if-new" }}
+{{- $args := list "access" "apply" "--agents" "/tmp/agents.yaml" }}
 {{- /* Names of users are global on a server, so a login at an external one may be another installation's. */}}
 {{- if or $root.Values.passwords.rotate (not $model.hasExternal) }}{{ $args = append $args "--rotate" }}{{ end }}
 {{- $awaited := list }}

@@ -9,8 +9,6 @@ spec:
   # With 0, the first task after an idle period waits for a pod to start.
   minReplicaCount: 2
   maxReplicaCount: 50
-  pollingInterval: 15
-  cooldownPeriod: 300
   # While RabbitMQ is unavailable, the pool keeps its current size, or this size if that is larger.
   fallback: { failureThreshold: 4, replicas: 4, behavior: currentReplicasIfHigher }
   advanced:

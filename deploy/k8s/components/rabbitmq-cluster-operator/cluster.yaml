@@ -6,7 +6,7 @@ metadata:
 spec:
   # Every quorum queue has a replica on each node, and needs two of the three.
   replicas: 3
-  image: rabbitmq:4.3-management
+  image: rabbitmq:4.4-management
   # The request equals the limit, because the memory watermark is a fraction of the limit.
   resources:
     requests: { cpu: '1', memory: 2Gi }

@@ -30,6 +30,8 @@ spec:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - { name: MUSTER_TOPOLOGY, value: check }
+            # These pods together are the sandbox for the code of pull requests: they share /work, and nothing else.
+            - { name: MUSTER_ISOLATION, value: container }
             - { name: WORKSPACE_DIR, value: /work }
           ports:
             - { name: metrics, containerPort: 9464 }

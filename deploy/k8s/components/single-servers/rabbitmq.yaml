@@ -37,7 +37,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: rabbitmq
-          image: rabbitmq:4.3-management
+          image: rabbitmq:4.4-management
           env:
             - { name: RABBITMQ_DEFAULT_USER, value: muster }
             - name: RABBITMQ_DEFAULT_PASS

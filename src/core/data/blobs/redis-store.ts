@@ -1,5 +1,7 @@
 // The index that lists the blobs of each tree. The scripts are in this folder.
+
 import type { Redis } from 'ioredis';
+import { readRunId } from '../../../base/redis/info.js';
 import { type Argument, loadScript, type Reply, runScript, type Script } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
@@ -43,9 +45,9 @@ export class BlobIndex {
 
   /** The run_id of the Redis process, and its time in epoch ms. */
   async server(): Promise<{ readonly process: string; readonly now: number }> {
-    const read = () => Promise.all([this.#redis.info('server'), this.#redis.time()]);
-    const [info, [seconds]] = await withStoreErrors(read, 'blob store');
-    return { process: /^run_id:(\w+)/m.exec(info)?.[1] ?? '', now: this.#now?.() ?? Number(seconds) * 1000 };
+    const read = () => Promise.all([readRunId(this.#redis), this.#redis.time()]);
+    const [process, [seconds]] = await withStoreErrors(read, 'blob store');
+    return { process, now: this.#now?.() ?? Number(seconds) * 1000 };
   }
 
   /** Counts as a use of the tree. */

@@ -1,10 +1,13 @@
 // Calls the handler of a subscription for one message, in a span of its own.
 
+import { eventKey } from '../../../base/bus/names.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { propertyOf } from '../../../base/errors/record.js';
+import { isRecord } from '../../../base/is-record.js';
 import { parseMessageBody } from '../../../base/json/body.js';
 import { type HandlerCall, type Middleware, throughMiddleware } from '../../../base/middleware.js';
+import { isoTime } from '../../../base/time/clock.js';
 import type { Failure } from '../../queue/attempt/rules/verdict.js';
 import { failureOf } from '../../queue/attempt/settle.js';
 import { deliverySpan } from '../../spans.js';
@@ -49,6 +52,17 @@ export interface Subscriber {
   readonly maxBytes: number;
 }
 
+/** Another program may publish its data alone, without the envelope that names the topic. */
+function inEnvelope(body: unknown, { headers, routingKey, userId }: IncomingMessage, now: () => number): TopicEvent {
+  // A retry has the routing key of its subscription.
+  const key = String(headers['x-muster-key'] ?? routingKey);
+  const topic = key.slice(eventKey('').length);
+  const { event, at, source } = isRecord(body) ? body : {};
+  const isEnvelope = event === topic || [event, at, source].every((field) => typeof field === 'string');
+  if (isEnvelope) return body as TopicEvent;
+  return { event: topic, at: isoTime(now()), source: userId ?? 'unknown', data: body };
+}
+
 /** Resolves to the failure, if there is one. Never rejects. */
 export async function callHandler(
   { name, handler, topics, maxBytes }: Subscriber,
@@ -60,12 +74,12 @@ export async function callHandler(
   let isRead = false;
   try {
     await deliverySpan(name, message, attempt, () => {
-      const parsed = parseMessageBody(message, maxBytes, 'The event') as TopicEvent;
-      const declared = topics.find((topic) => topic.name === parsed?.event);
+      const parsed = inEnvelope(parseMessageBody(message, maxBytes, 'The event'), message, now);
+      const declared = topics.find((topic) => topic.name === parsed.event);
       if (topics.length > 0 && declared === undefined) throw unhandledEvent();
       const event = declared === undefined ? parsed : { ...parsed, data: readData(declared, parsed.data) };
       isRead = true;
-      if (typeof event === 'object' && event !== null) deliveries.set(event, { message, attempt, signal });
+      deliveries.set(event, { message, attempt, signal });
       return handler(event);
     });
     return undefined;

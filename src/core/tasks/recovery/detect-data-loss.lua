@@ -26,6 +26,7 @@ local epoch = HMGET(
   EPOCH.taken_until,
   EPOCH.latest_time
 )
+if process == '' then process = epoch.redis_process or '' end
 local cause = ''
 -- Only a lower value indicates a loss. It may be higher if the response to the last call was lost.
 if last ~= '' and tonumber(redis.call('GET', pulse_key) or -1) < tonumber(last) then

@@ -1,4 +1,5 @@
 // The repair methods of the Redis TaskStore.
+import { readRunId } from '../../../base/redis/info.js';
 import { loadScript, type Reply } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { readyTasks } from '../../queue/task/answers.js';
@@ -23,11 +24,6 @@ const COUNT_BATCH_SIZE = 1000;
 
 export function taskRepairs(connection: TaskConnection) {
   const { redis, keys, execute } = connection;
-
-  /** Identifies the Redis process. It changes with a restart or a failover. */
-  function runId(): Promise<string> {
-    return withStoreErrors(async () => /^run_id:(\w+)/m.exec(await redis.info('server'))?.[1] ?? '', 'info');
-  }
 
   return {
     completeIndexes(...args) {
@@ -60,7 +56,7 @@ export function taskRepairs(connection: TaskConnection) {
     },
 
     async detectDataLoss(manager, last, next) {
-      const args = [manager, await runId(), last ?? '', next];
+      const args = [manager, await withStoreErrors(() => readRunId(redis), 'info'), last ?? '', next];
       const [epoch, cause, until] = (await execute(scripts.detectDataLoss, args)) as [number, string, string];
       return {
         epoch,

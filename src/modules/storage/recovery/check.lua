@@ -1,7 +1,7 @@
 -- Detects that Redis may have lost data, begins a pass if so, and reads the state of the recovery.
 --
 -- ARGV[2..]:
---   process: run_id of the Redis process
+--   process: run_id of the Redis process | '': it is hidden from the caller
 --   seen: the highest `beat` that the caller has read while work was not paused | 0
 --   database: the id of the installation's database, if the caller knows it | ''
 --   found: the id of the caller's database, which may be the wrong one | ''
@@ -18,6 +18,7 @@ local state, stored = {}, redis.call('HGETALL', RECOVERY)
 for i = 1, #stored, 2 do
   state[stored[i]] = stored[i + 1]
 end
+if process == '' then process = state.process or '' end
 -- A login that may only read gets the same reply.
 local function set(fields)
   for name, value in pairs(fields) do

@@ -4,6 +4,7 @@ import type { Redis } from 'ioredis';
 import { batched } from '../../../base/async/batch.js';
 import { writeAll } from '../../../base/redis/commands.js';
 import { batchedOn } from '../../../base/redis/in-process.js';
+import { readRunId } from '../../../base/redis/info.js';
 import { loadReader, loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import { TASK } from '../../../core/policies/keys.js';
@@ -76,7 +77,7 @@ export class RedisRecoveryStore implements RecoveryStore {
 
   async #check(found = ''): Promise<RecoveryState> {
     const { redis, keys } = this.#connection;
-    this.#process ??= /^run_id:(\w+)/m.exec(await withStoreErrors(() => redis.info('server'), 'info'))?.[1] ?? '';
+    this.#process ??= await withStoreErrors(() => readRunId(redis), 'info');
     const process = this.#process;
     const reply = await runScript(redis, check, [
       keys.prefix,

@@ -4,6 +4,7 @@ import type { Redis } from 'ioredis';
 import { RedisAclRefused } from '../../../base/errors/errors.js';
 import { storeError } from '../../../base/redis/store-errors.js';
 import { systemNames } from '../../../base/time/clock.js';
+import { list } from '../../../base/wording.js';
 import { type ApplyOptions, surplusTest } from './apply.js';
 import type { Passwords } from './definitions.js';
 import { aclRules, type RedisUser } from './redis-users.js';
@@ -20,6 +21,16 @@ export interface RedisPlan {
   readonly changes: readonly RedisChange[];
   /** Existing users whose password differs from the given one. */
   readonly differing: readonly string[];
+}
+
+/** A sentence for each user that loses commands, keys or channels by these changes. */
+export function lostInRedis(changes: readonly RedisChange[]): string[] {
+  const rulesOf = (rights: string) => new Set(rights.match(/[+~&%][^\s"]+/g));
+  const sentences = changes.flatMap(({ user, before = '', after = '' }) => {
+    const lost = [...rulesOf(before).difference(rulesOf(after))];
+    return lost.length === 0 ? [] : [`${user} loses in Redis: ${list(lost, 10)}`];
+  });
+  return [...new Set(sentences)];
 }
 
 /** The changes that this server needs. Rejects with STORE_REFUSED. */

@@ -4,6 +4,7 @@
 import { isAgentUser, isPoolUser } from '../../../core/access/identity.js';
 import type { BrokerUser } from './broker-users.js';
 import { exchangeDefinitions, isRabbitHash, loginOf, type Passwords, type RabbitHash } from './definitions.js';
+import { findLostRights, type LostRights } from './lost-rights.js';
 import type { Management } from './management.js';
 import { checkPatterns } from './pattern-limit.js';
 
@@ -42,7 +43,7 @@ export function surplusTest(prefix: string, users: readonly { readonly name: str
     isAgentUser(prefix, name) && !wanted.has(name) && !(keepsPools && isPoolUser(prefix, name));
 }
 
-export interface Plan {
+export interface Plan extends LostRights {
   readonly changes: readonly Change[];
   /** Existing users whose password differs from the given one. */
   readonly differing: readonly string[];
@@ -65,6 +66,7 @@ export async function planAccess(
   const names = new Map(known.map((one) => [one.name, one]));
   const changes = exchangeChanges(prefix, new Set(exchanges?.map(({ name }) => name)), at);
   const differing: string[] = [];
+  const changed: [BrokerUser, BrokerUser][] = [];
   for (const user of users) {
     const path = encodeURIComponent(user.name);
     const there = names.get(user.name);
@@ -76,17 +78,15 @@ export async function planAccess(
       const what = there === undefined ? `+ user ${user.name}` : `~ password of ${user.name}`;
       changes.push({ user: user.name, what, method: 'PUT', path: `/users/${path}`, body });
     }
-    changes.push(
-      ...rightChanges(
-        user,
-        rights?.find((one) => one.user === user.name),
-        topics?.filter((one) => one.user === user.name) ?? [],
-        at,
-      ),
-    );
+    const has = rights?.find((one) => one.user === user.name);
+    const hasTopics = topics?.filter((one) => one.user === user.name) ?? [];
+    const ofRights = rightChanges(user, has, hasTopics, at);
+    changes.push(...ofRights);
+    if (has !== undefined && ofRights.length > 0) changed.push([{ ...user, ...has, topics: hasTopics }, user]);
   }
   await checkPatterns(management, users, changes);
-  if (!prune) return { changes, differing };
+  const lostRights = await findLostRights(management, vhost, changed);
+  if (!prune) return { changes, differing, ...lostRights };
   const surplus = [...names.keys()].filter(surplusTest(prefix, users, keepsPools));
   const removals = surplus.map(
     (user): Change => ({
@@ -96,7 +96,7 @@ export async function planAccess(
       path: `/users/${encodeURIComponent(user)}`,
     }),
   );
-  return { changes: [...changes, ...removals], differing };
+  return { changes: [...changes, ...removals], differing, ...lostRights };
 }
 
 function exchangeChanges(prefix: string, there: ReadonlySet<string>, at: string): Change[] {

@@ -78,7 +78,8 @@ function fullAgent(prefix: string, agent: RosterAgent): BrokerUser {
   const id = idsOf(agent);
   const own = ownQueues(prefix, [id]);
   const targets = submits === undefined ? NAME : submits.length === 0 ? '(?!)' : granted(submits);
-  const retried = granted(capabilities);
+  // For an agent that may submit anything, the patterns of the delay exchanges then do not change with its capabilities.
+  const retried = submits === undefined ? NAME : granted(capabilities);
   return {
     name: agentsUser(prefix, agent),
     configure: whole(own),

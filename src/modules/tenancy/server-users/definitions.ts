@@ -62,18 +62,23 @@ export function isRabbitHash({ password_hash, hashing_algorithm }: RabbitHash, p
 
 /** The script reads passwords from stdin, one per line, so that they appear in no argument list or file. */
 export function script(users: readonly BrokerUser[], vhost: string): string {
-  const lines = users.flatMap(({ name, configure, write, read, topics }) => [
-    `add_user ${singleQuoted(name)}`,
-    // No permissions until the topic permissions are set: without those, the user could use any routing key.
-    `ctl set_permissions -p ${singleQuoted(vhost)} ${[name, '^$', '^$', '^$'].map(singleQuoted).join(' ')}`,
-    `ctl clear_topic_permissions -p ${singleQuoted(vhost)} ${singleQuoted(name)}`,
-    ...topics.map(
-      (right) =>
-        `ctl set_topic_permissions -p ${singleQuoted(vhost)} ${[name, right.exchange, right.write, right.read].map(singleQuoted).join(' ')}`,
-    ),
-    `ctl set_permissions -p ${singleQuoted(vhost)} ${[name, configure, write, read].map(singleQuoted).join(' ')}`,
-    '',
-  ]);
+  const at = `-p ${singleQuoted(vhost)}`;
+  const lines = users.flatMap(({ name, configure, write, read, topics }) => {
+    const rows = [[configure, write, read], ...topics.map((right) => [right.exchange, right.write, right.read])];
+    const [rights, ...ofTopics] = rows.map((row) => [name, ...row].map(singleQuoted).join(' '));
+    const listed = rows.map((row) => [vhost, ...row].join('\t')).sort();
+    return [
+      `add_user ${singleQuoted(name)}`,
+      `if [ "$(rights_of ${singleQuoted(name)})" != ${singleQuoted(listed.join('\n'))} ]; then`,
+      // No permissions until the topic permissions are set: without those, the user could use any routing key.
+      `  ctl set_permissions ${at} ${[name, '^$', '^$', '^$'].map(singleQuoted).join(' ')}`,
+      `  ctl clear_topic_permissions ${at} ${singleQuoted(name)}`,
+      ...ofTopics.map((words) => `  ctl set_topic_permissions ${at} ${words}`),
+      `  ctl set_permissions ${at} ${rights}`,
+      'fi',
+      '',
+    ];
+  });
   return [
     '#!/bin/sh',
     '# Creates the users of Muster in RabbitMQ, without the management plugin. Usage: rabbitmqctl.sh < passwords',
@@ -85,6 +90,10 @@ export function script(users: readonly BrokerUser[], vhost: string): string {
     'add_user() {',
     '  ctl list_users --formatter=csv | grep -q "^\\"$1\\"" && return',
     '  printf "%s\\n" "$passwords" | sed -n "s|^$1 ||p" | ctl add_user "$1"',
+    '}',
+    '# A user whose rights are correct is left alone, because RabbitMQ may close its connections at each change.',
+    'rights_of() {',
+    '  for what in permissions topic_permissions; do ctl "list_user_$what" "$1" --no-table-headers; done | LC_ALL=C sort',
     '}',
     '',
     ...lines,

@@ -1,4 +1,5 @@
 // A client for the RabbitMQ management API, used to read and write users and permissions.
+import { passwordFileOf, readPassword } from '../../../base/net/password-file.js';
 import { keepAlive } from '../../../base/process/keep-alive.js';
 import { ManagementFailed } from '../../../core/access/errors.js';
 
@@ -21,11 +22,14 @@ export function vhostOf(urls: string | undefined): string {
 export function openManagement(url: string, timeoutMs = TIMEOUT_MS): Management {
   const { username, password, protocol, host, pathname } = new URL(url);
   const base = `${protocol}//${host}${pathname.replace(/\/$/, '')}/api`;
-  const login = Buffer.from(`${decodeURIComponent(username)}:${decodeURIComponent(password)}`).toString('base64');
+  const file = passwordFileOf(url);
+  const login = (): string => {
+    const secret = file === undefined ? decodeURIComponent(password) : readPassword(file);
+    return Buffer.from(`${decodeURIComponent(username)}:${secret}`).toString('base64');
+  };
   const send = async (method: string, path: string, body?: unknown): Promise<Response> => {
     const failed = (why: string, cause?: unknown) =>
       ManagementFailed(`${protocol}//${host}`, `${method} ${path}`, why, { cause });
-    const headers = { authorization: `Basic ${login}`, 'content-type': 'application/json' };
     let response: Response;
     // If a proxy closes the connection, fetch() may wait only for its timeout, which does not keep the process alive.
     const allowExit = keepAlive();
@@ -33,7 +37,7 @@ export function openManagement(url: string, timeoutMs = TIMEOUT_MS): Management 
       const content = body === undefined ? {} : { body: JSON.stringify(body) };
       response = await fetch(base + path, {
         method,
-        headers,
+        headers: { authorization: `Basic ${login()}`, 'content-type': 'application/json' },
         redirect: 'error',
         signal: AbortSignal.timeout(timeoutMs),
         ...content,

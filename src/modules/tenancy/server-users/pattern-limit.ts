@@ -1,5 +1,5 @@
-// Since 4.2.8 and 4.3.2, RabbitMQ refuses to set a permission whose pattern exceeds 1,024 bytes. Permissions that it has
-// already stored keep working.
+// Since 4.2.8 and 4.3.2, RabbitMQ refuses to set a permission whose pattern exceeds 1,024 bytes, and since 4.3.8 and
+// 4.4.2, one of more than 4,096. Permissions that it has already stored keep working.
 //
 // Invariant: no plan contains a change that the broker would refuse for this reason, so a roster is never half applied.
 
@@ -9,28 +9,29 @@ import type { Change } from './apply.js';
 import type { BrokerUser } from './broker-users.js';
 import type { Management } from './management.js';
 
-const MAX_PATTERN_BYTES = 1024;
+const LOW_LIMIT = 1024;
+const HIGH_LIMIT = 4096;
 
 type Patterns = Partial<Pick<BrokerUser, 'configure' | 'write' | 'read'>>;
 
 const longestOf = ({ configure = '', write = '', read = '' }: Patterns): number =>
   Math.max(...[configure, write, read].map((pattern) => Buffer.byteLength(pattern)));
 
-function problemOf(users: readonly BrokerUser[]): string | undefined {
+function problemOf(users: readonly BrokerUser[], limit: number): string | undefined {
   const overlong = users.flatMap((user) => {
     const bytes = Math.max(...[user, ...user.topics].map(longestOf));
-    return bytes > MAX_PATTERN_BYTES ? [`${user.name} (${bytes} bytes)`] : [];
+    return bytes > limit ? [`${user.name} (${bytes} bytes)`] : [];
   });
   if (overlong.length === 0) return undefined;
   return (
-    `since 4.2.8 and 4.3.2, RabbitMQ refuses a permission pattern of more than 1,024 bytes, as is needed for ${list(overlong, 5)}; ` +
+    `RabbitMQ refuses a permission pattern of more than 1,024 bytes since 4.2.8 and 4.3.2, and of more than 4,096 since 4.3.8 and 4.4.2, as is needed for ${list(overlong, 5)}; ` +
     "in the roster, replace capabilities and subscriptions with prefixes such as 'billing-*', or list fewer names"
   );
 }
 
-/** For a broker that is unknown, or that accepts the patterns today. */
+/** For a broker that is unknown, or that accepts the patterns today. It compares with the limit of current versions. */
 export function patternWarnings(users: readonly BrokerUser[]): string[] {
-  const problem = problemOf(users);
+  const problem = problemOf(users, HIGH_LIMIT);
   return problem === undefined ? [] : [`Warning: ${problem}.`];
 }
 
@@ -40,17 +41,24 @@ export async function checkPatterns(
   users: readonly BrokerUser[],
   changes: readonly Change[],
 ): Promise<void> {
-  const affected = new Set(
-    changes.filter(({ body = {} }) => longestOf(body) > MAX_PATTERN_BYTES).map(({ user }) => user),
-  );
-  const problem = problemOf(users.filter(({ name }) => affected.has(name)));
-  if (problem === undefined) return;
+  const exceeding = (limit: number) =>
+    new Set(changes.filter(({ body = {} }) => longestOf(body) > limit).map(({ user }) => user));
+  if (exceeding(LOW_LIMIT).size === 0) return;
   const overview = (await management.get('/overview')) as { readonly rabbitmq_version?: string } | undefined;
-  if (limitsPatterns(overview?.rabbitmq_version ?? '')) throw InvalidInput('The roster', problem);
+  const limit = limitOf(overview?.rabbitmq_version ?? '');
+  const affected = exceeding(limit);
+  const problem = problemOf(
+    users.filter(({ name }) => affected.has(name)),
+    limit,
+  );
+  if (problem !== undefined) throw InvalidInput('The roster', problem);
 }
 
-function limitsPatterns(version: string): boolean {
+function limitOf(version: string): number {
   const [major = 0, minor = 0, patch = 0] = version.split('.').map((part) => Number.parseInt(part, 10));
-  if (major !== 4) return major > 4;
-  return minor > 3 || (minor === 3 && patch >= 2) || (minor === 2 && patch >= 8);
+  if (major < 4 || (major === 4 && minor < 2)) return Number.POSITIVE_INFINITY;
+  if (major > 4 || minor > 4) return HIGH_LIMIT;
+  if (minor === 2) return patch >= 8 ? LOW_LIMIT : Number.POSITIVE_INFINITY;
+  if (minor === 3 && patch < 2) return Number.POSITIVE_INFINITY;
+  return patch >= (minor === 3 ? 8 : 2) ? HIGH_LIMIT : LOW_LIMIT;
 }

@@ -1,12 +1,15 @@
 // Finds every Redis server on which users must be configured, because users are not replicated. With Sentinel these are
 // the primary and every replica, which may be promoted. In a cluster, they are all nodes.
+
 import type { ConnectionOptions } from 'node:tls';
 import type { Redis } from 'ioredis';
 import { StoreUnavailable } from '../../../base/errors/errors.js';
 import { errorMessage } from '../../../base/errors/record.js';
+import { passwordQueryOf } from '../../../base/net/password-file.js';
 import { parseRedisUrl, placeText, type RedisAddress } from '../../../base/redis/address.js';
 import { addressOf, openRedis } from '../../../base/redis/client.js';
 import { readSlots } from '../../../base/redis/cluster.js';
+import { readInfo } from '../../../base/redis/info.js';
 
 export interface RedisNode {
   /** A label for messages: 'Redis', or a description of the node. */
@@ -39,7 +42,7 @@ export async function openRedisNodes(url: string, tls: ConnectionOptions, prefix
   };
   try {
     if (address.kind === 'single') {
-      const replicas = Number(/^connected_slaves:(\d+)/m.exec(await primary.info('replication'))?.[1] ?? 0);
+      const replicas = Number((await readInfo(primary, 'replication')).connected_slaves ?? 0);
       return { nodes: [{ where: 'Redis', redis: primary }], unreached: [], replicas, inCluster: false, disconnect };
     }
     const nodes = [{ where: 'Redis, the primary', redis: primary }];
@@ -47,7 +50,12 @@ export async function openRedisNodes(url: string, tls: ConnectionOptions, prefix
     for (const place of await (address.kind === 'sentinel' ? replicasOf(address, tls) : othersOf(primary))) {
       const where = `Redis ${place}`;
       try {
-        const redis = await openRedis({ url: urlOf(address, place), tls, name: NAME, openTimeoutMs: OTHERS_MS });
+        const redis = await openRedis({
+          url: urlOf(address, place) + passwordQueryOf(url),
+          tls,
+          name: NAME,
+          openTimeoutMs: OTHERS_MS,
+        });
         found.push(redis);
         nodes.push({ where, redis });
       } catch (error) {
@@ -96,7 +104,7 @@ async function othersOf(redis: Redis): Promise<string[]> {
 
 const field = (fields: readonly string[], name: string): string => fields[fields.indexOf(name) + 1] ?? '';
 
-function urlOf({ username = '', password, tls }: GroupAddress, place: string): string {
-  const login = password === undefined ? '' : `${encodeURIComponent(username)}:${encodeURIComponent(password)}@`;
+function urlOf({ username = '', password = '', tls }: GroupAddress, place: string): string {
+  const login = username + password === '' ? '' : `${encodeURIComponent(username)}:${encodeURIComponent(password)}@`;
   return `redis${tls ? 's' : ''}://${login}${place}`;
 }

@@ -124,6 +124,10 @@ export const overview = z.strictObject({
     .meta({ description: 'The number of unlisted items by kind. At most 20 of each kind are listed.' }),
   agents: z.strictObject({ online: z.int(), draining: z.int() }),
   slots: z.strictObject({ total: z.int(), busy: z.int() }).meta({ description: 'The slots of online agents.' }),
+  versions: z
+    .array(z.strictObject({ version: z.string(), processes: z.int(), names: z.array(z.string()) }))
+    .optional()
+    .meta({ description: 'The running processes by their version of Muster, with up to 20 names for each.' }),
   finished_last_minute: z.int().optional().meta({
     description: 'Tasks completed in the last full minute. Absent if no task ended in it.',
   }),

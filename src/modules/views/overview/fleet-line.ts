@@ -1,6 +1,16 @@
-// The sentence about the fleet's activity, for the CLI and the dashboard.
-import { count } from '../../../base/wording.js';
+// The sentences about the fleet's activity and versions, for the CLI and the dashboard.
+import { count, list } from '../../../base/wording.js';
 import type { Overview } from './contract.js';
+
+/** Names the processes only if their versions differ. Empty if none is known. */
+export function versionsLine({ versions = [] }: Overview): string {
+  if (versions.length < 2) return versions.map(({ version }) => `All processes run Muster ${version}.`).join('');
+  const uses = versions.map(({ version, processes, names }) => {
+    const who = processes > 3 ? `${processes} processes` : list(names);
+    return `${version} on ${who}`;
+  });
+  return `Versions of Muster: ${uses.join('; ')}.`;
+}
 
 export function fleetLine({ agents, slots, finished_last_minute: finished }: Overview): string {
   const draining = agents.draining === 0 ? '' : ` (${agents.draining} draining)`;

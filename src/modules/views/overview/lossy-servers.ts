@@ -11,7 +11,7 @@ import type { Config } from '../../../base/process/config.js';
 import { ManagementFailed } from '../../../core/access/errors.js';
 import { openManagement, vhostOf } from '../../tenancy/server-users/management.js';
 import type { PolicyInfo } from '../../tenancy/server-users/policies.js';
-import { mayHarm, policyProblems, type QueueInfo, withPolicies } from './policy-rules.js';
+import { addressLosses, mayHarm, policyProblems, type QueueInfo, withPolicies } from './policy-rules.js';
 import type { OverviewHost } from './ports.js';
 import { describeLosses, redisLosses, type ServerProblem } from './server-rules.js';
 import type { OverviewStore } from './store.js';
@@ -28,7 +28,7 @@ export const areDisposable = (config: Config): boolean => config.MUSTER_DISPOSAB
 export async function refuseLossyServers(config: Config, overviews?: OverviewStore): Promise<void> {
   if (areDisposable(config)) return;
   const [nodes, ofBroker] = await Promise.all([overviews?.nodes() ?? [], brokerLosses(config)]);
-  const losses = [...redisLosses(nodes), ...ofBroker];
+  const losses = [...redisLosses(nodes, config.MUSTER_REDIS_DURABILITY), ...ofBroker];
   if (losses.length === 0) return;
   const instead =
     'A Redis without a configuration file also needs the settings in its arguments. For development or CI, set MUSTER_DISPOSABLE_SERVERS=true instead';
@@ -43,7 +43,7 @@ export function lossyServerWatch({ ports: { overviews, clock }, config, emitter 
     ofBroker = await brokerLosses(config);
   };
   const checkRedis = async (): Promise<void> => {
-    const losses = [...redisLosses(await overviews.nodes()), ...ofBroker];
+    const losses = [...redisLosses(await overviews.nodes(), config.MUSTER_REDIS_DURABILITY), ...ofBroker];
     if (losses.length > 0) await overviews.refuseNewWork(describeLosses(losses), REFUSAL_MS);
   };
   return [
@@ -57,20 +57,22 @@ async function brokerLosses(config: Config): Promise<ServerProblem[]> {
   if (url === undefined) return [];
   const management = openManagement(url, TIMEOUT_MS);
   const vhost = vhostOf(AMQP_URL);
-  const listVisible = async <T>(kind: string, query = ''): Promise<T[]> => {
+  /** undefined: the management API does not show it, which `muster doctor` reports. */
+  const listVisible = async <T>(kind: string, query = ''): Promise<T[] | undefined> => {
     const items = await management.get(`/${kind}/${encodeURIComponent(vhost)}${query}`).catch((error) => {
-      // `muster doctor` reports what the management API does not show.
       if (error.code !== ManagementFailed.code) throw error;
     });
-    return Array.isArray(items) ? items : [];
+    return Array.isArray(items) ? items : undefined;
   };
-  const [policies, operatorPolicies] = await Promise.all([
+  const [visible, operatorPolicies = []] = await Promise.all([
     listVisible<PolicyInfo>('policies'),
     listVisible<PolicyInfo>('operator-policies'),
   ]);
-  if (![...policies, ...operatorPolicies].some(mayHarm)) return [];
+  const policies = visible ?? [];
+  const ofAddresses = visible === undefined ? [] : addressLosses({ prefix, vhost, policies });
+  if (![...policies, ...operatorPolicies].some(mayHarm)) return ofAddresses;
   // Without their effective policies, which RabbitMQ reports seconds after a change.
-  const queues = await listVisible<QueueInfo>('queues', '?columns=name,type,arguments');
+  const queues = (await listVisible<QueueInfo>('queues', '?columns=name,type,arguments')) ?? [];
   const planned = [
     baseTopology(prefix),
     ladderTopology(prefix),
@@ -78,5 +80,5 @@ async function brokerLosses(config: Config): Promise<ServerProblem[]> {
     subscriptionTopology(prefix, 'example', []),
   ].flatMap((topology) => topology.queues);
   const settings = withPolicies({ prefix, vhost, queues, planned, policies, operatorPolicies });
-  return policyProblems(settings).filter(({ losesWork }) => losesWork);
+  return [...policyProblems(settings).filter(({ losesWork }) => losesWork), ...ofAddresses];
 }

@@ -1,9 +1,11 @@
 // Evaluates the policies of RabbitMQ that override the arguments of Muster's queues. Pure functions.
 
+import { exchangeName } from '../../../base/bus/names.js';
 import type { Topology } from '../../../base/bus/port.js';
 import { shellQuote } from '../../../base/shell-quote.js';
 import { list } from '../../../base/wording.js';
-import { type PolicyInfo, patternOf } from '../../tenancy/server-users/policies.js';
+import { addressPolicy, keepsEveryId, obstacleTo } from '../../tenancy/server-users/address-policy.js';
+import { candidatePolicies, type PolicyInfo, patternOf } from '../../tenancy/server-users/policies.js';
 import type { ServerProblem } from './server-rules.js';
 
 type Values = Readonly<Record<string, unknown>>;
@@ -56,6 +58,12 @@ const RULES: Readonly<Record<string, Rule>> = {
   'message-ttl': {
     harms: lowers('message-ttl'),
     effect: 'waiting tasks and dead letters expire, and retries come early',
+  },
+  'delivery-limit': {
+    harms: lowers('delivery-limit'),
+    // Other queues keep the message as a dead letter.
+    drops: (_, own) => own['x-dead-letter-exchange'] === undefined,
+    effect: 'reading dead letters deletes them, and tasks become dead letters after a few returns',
   },
   expires: { harms: lowers('expires'), effect: 'RabbitMQ deletes an unused queue with its tasks or dead letters' },
   overflow: {
@@ -133,6 +141,31 @@ export function policyProblems(settings: PolicySettings): ServerProblem[] {
       losesWork,
     }));
   });
+}
+
+/** Without the address policy, RabbitMQ confirms and discards a task for an agent that has never joined. */
+export function addressLosses({
+  prefix,
+  vhost,
+  policies,
+}: Pick<PolicySettings, 'prefix' | 'vhost' | 'policies'>): ServerProblem[] {
+  const exchange = exchangeName(prefix, 'agent');
+  const candidates = candidatePolicies(policies, exchange);
+  // A pattern that cannot be evaluated here is no reason to refuse the broker.
+  if (candidates.some((policy) => keepsEveryId(policy, prefix))) return [];
+  const { name, pattern, priority, definition } = addressPolicy(prefix, candidates);
+  const words = [name, pattern, JSON.stringify(definition)].map(shellQuote).join(' ');
+  return [
+    {
+      check: 'agent addresses',
+      cause: `no policy gives '${exchange}' its alternate exchange`,
+      effect: 'a task that is published to an unknown agent id is confirmed, and then lost',
+      next:
+        obstacleTo(candidates, prefix) ??
+        `rabbitmqctl -p ${shellQuote(vhost)} set_policy --priority=${priority} --apply-to exchanges ${words}`,
+      losesWork: true,
+    },
+  ];
 }
 
 /** The command that excludes the installation from a policy, and leaves the policy as it is for other applications. */

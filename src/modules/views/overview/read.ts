@@ -2,6 +2,7 @@
 
 import { agentOf } from '../../../base/instances.js';
 import { systemClock } from '../../../base/time/clock.js';
+import { versionsOf } from '../../../core/formats/versions.js';
 import { dataTermsOf } from '../../../core/tasks/approvals/questions.js';
 import type { WaitingForApproval } from '../../../core/tasks/queries/store.js';
 import { readReleases } from '../../automation/releases/read.js';
@@ -67,6 +68,7 @@ export class FleetReader {
       mismatched,
       missing,
       deferred,
+      readers,
     ] = await Promise.all([
       Promise.all([stores.broker(), readWaits(stores, nowMs)]).then((seen) => this.#work.read(stores, ...seen)),
       this.#failures.read(stores, overviews, systemClock.monotonic(), refusalCheck(stores, nowMs)),
@@ -82,6 +84,7 @@ export class FleetReader {
       stores.mismatches.recent(),
       stores.mismatches.missing(),
       overviews.countDeferred(),
+      stores.formats.readers(),
     ]);
     const { agents: records, broker, paused, breakers } = work;
     const [votes, subscriptions, waitingTriggers, releases, caps, failedReplies, outOfTurn] = await Promise.all([
@@ -95,6 +98,7 @@ export class FleetReader {
     ]);
     return {
       ...work,
+      versions: versionsOf(readers, records),
       caps,
       failedReplies,
       outOfTurn,

@@ -7,6 +7,7 @@ import { inBatches } from '../../../base/in-batches.js';
 import { writeAll } from '../../../base/redis/commands.js';
 import { pairs } from '../../../base/redis/fields.js';
 import { isInProcess } from '../../../base/redis/in-process.js';
+import { readInfo } from '../../../base/redis/info.js';
 import type { KeysOf } from '../../../base/redis/keys.js';
 import { type MemoryUse, memoryOf } from '../../../base/redis/memory.js';
 import { loadScript, runScript, type ScriptRunner, scriptRunner } from '../../../base/redis/script.js';
@@ -191,9 +192,4 @@ export class RedisOverviewStore implements OverviewStore {
     const found = await withStoreErrors(() => this.#redis.zrevrange(letters, 0, limit - 1, 'WITHSCORES'), 'letters');
     return Array.from(pairs(found), ([id, diedAt]) => ({ id, diedAt: Number(diedAt) }));
   }
-}
-
-async function readInfo(redis: Redis, ...sections: string[]): Promise<Record<string, string>> {
-  const fields = (await redis.info(...sections)).matchAll(/^(\w+):(.*?)\r?$/gm);
-  return Object.fromEntries([...fields].map(([, name, value]) => [name, value]));
 }

@@ -2,6 +2,7 @@
 
 import { isoTime } from '../../../base/time/clock.js';
 import { count, list, shorten } from '../../../base/wording.js';
+import type { VersionUse } from '../../../core/formats/versions.js';
 import type { SubscriptionState } from '../../../core/messaging/subscriptions/contract.js';
 import type { CapState } from '../../../core/policies/backlog/caps.js';
 import { isReady } from '../../../core/policies/backlog/groups.js';
@@ -91,6 +92,7 @@ export interface WaitingVote {
 /** A snapshot of the fleet. */
 export interface Fleet extends Work {
   readonly servers: readonly ServerProblem[];
+  readonly versions?: VersionUse[];
   readonly spentTenants?: readonly StoredBudget[];
   readonly caps?: readonly CapState[];
   readonly changedCode?: ChangedCode;
@@ -148,6 +150,7 @@ export function overviewOf(fleet: Fleet): Overview {
     more: moreOf(all, unlisted(fleet)),
     agents: { online: online.length, draining: online.filter(({ draining }) => draining).length },
     slots: { total: sum(online, ({ capacity }) => capacity), busy: sum(online, busySlots) },
+    ...(fleet.versions?.length ? { versions: fleet.versions } : {}),
     finished_last_minute: fleet.minutes.at(-2)?.get(ALL)?.completed,
     ...(fleet.backlog.isApproximate && { counts_are_approximate: true as const }),
     capabilities,

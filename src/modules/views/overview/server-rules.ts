@@ -1,4 +1,5 @@
 // Evaluates the status reported by RabbitMQ, Redis and its Sentinels. Pure functions; servers.ts collects the data.
+import type { Config } from '../../../base/process/config.js';
 import {
   FREE_MEMORY,
   type MemoryUse,
@@ -23,6 +24,8 @@ export interface ServerProblem {
   readonly isUnavailable?: true;
   /** The configuration of a server loses work, and `next` is a command. See lossy-servers.ts. */
   readonly losesWork?: boolean;
+  /** What to do instead of `next` on a managed server, which does not accept that command. */
+  readonly atProvider?: string;
 }
 
 export interface NodeMemory extends MemoryUse {
@@ -60,8 +63,10 @@ const unique = (names: readonly string[]): string[] => [...new Set(names)].sort(
 /** A restart would undo a change that is not also in the configuration file. */
 const configure = (settings: string): string => `printf 'config set ${settings}\\nconfig rewrite\\n' | ${REDIS_CLI}`;
 
+type Durability = Config['MUSTER_REDIS_DURABILITY'];
+
 /** `nodes`: the fields of INFO of each node. A field that Redis hides is no problem. */
-export function redisLosses(nodes: readonly Fields[]): ServerProblem[] {
+export function redisLosses(nodes: readonly Fields[], durability: Durability): ServerProblem[] {
   const problems: ServerProblem[] = [];
   const policy = nodes.map((info) => info.maxmemory_policy ?? 'noeviction').find((name) => name !== 'noeviction');
   if (policy !== undefined)
@@ -69,20 +74,42 @@ export function redisLosses(nodes: readonly Fields[]): ServerProblem[] {
       check: 'store eviction',
       cause: `maxmemory-policy is ${policy}`,
       effect: 'Redis deletes tasks when it runs out of memory',
+      atProvider: "choose the eviction policy noeviction in the provider's settings or parameter group",
       next: configure('maxmemory-policy noeviction'),
       losesWork: true,
     });
-  // While Redis loads its append-only file, it reports that the file is off.
-  if (nodes.some((info) => info.aof_enabled === '0' && info.connected_slaves === '0' && info.loading !== '1'))
+  // A replica is no substitute: a primary that restarts empty also empties its replicas, and INFO does not show whether
+  // anything prevents that. While Redis loads its append-only file, it reports that the file is off.
+  if (durability === 'append-only' && nodes.some((info) => info.aof_enabled === '0' && info.loading !== '1'))
     problems.push({
       check: 'store durability',
-      cause: 'the append-only file is off, and Redis has no replica',
-      effect: 'if Redis crashes, everything since its last snapshot is lost',
+      cause: 'the append-only file is off',
+      effect: 'if Redis crashes, everything since its last snapshot is lost, also on its replicas',
+      atProvider:
+        "turn on the provider's append-only persistence, or declare what else keeps the data: " +
+        'MUSTER_REDIS_DURABILITY=provider-replicas for automatic failover, or provider-log for a transaction log',
       next: configure('appendonly yes appendfsync always'),
       losesWork: true,
     });
   return problems;
 }
+
+/** A provider needs minutes to replace a replica after a failover, so this refuses nothing. */
+export function replicaProblems(nodes: readonly Fields[], durability: Durability): ServerProblem[] {
+  if (durability !== 'provider-replicas' || !nodes.some((info) => info.connected_slaves === '0')) return [];
+  return [
+    {
+      check: 'store failover',
+      cause: 'Redis has no replica',
+      effect: 'work continues, but is lost if the primary fails too',
+      next: 'after a failover, wait for the provider to add one; otherwise add one in its settings',
+    },
+  ];
+}
+
+/** `next`, after the alternative for a managed server. */
+export const adviceOf = ({ atProvider, next }: ServerProblem): string =>
+  atProvider === undefined ? next : `on a managed server, ${atProvider}. On your own, run: ${next}`;
 
 export function clusterProblems({ clusterNodes = '' }: RedisServer): ServerProblem[] {
   const problems: ServerProblem[] = [];
@@ -100,23 +127,26 @@ export function clusterProblems({ clusterNodes = '' }: RedisServer): ServerProbl
   return problems;
 }
 
-const REPAIR = '. Repair it with:\n  ';
+const BEFORE_COMMAND = ':\n  ';
 
 /** Ends with a command, which is alone on its line so that it can be copied. */
 export function describeLosses(losses: readonly ServerProblem[]): string {
   const causes = losses.map(({ cause, effect }) => `${cause}: ${effect}`).join('; ');
-  return `Cause: ${causes}${REPAIR}${[...new Set(losses.map(({ next }) => next))].join(' && ')}`;
+  const managed = losses.flatMap(({ atProvider }) => atProvider ?? []);
+  const repair =
+    managed.length === 0 ? 'Repair it with' : `On a managed server, ${managed.join('; ')}. Repair your own with`;
+  return `Cause: ${causes}. ${repair}${BEFORE_COMMAND}${[...new Set(losses.map(({ next }) => next))].join(' && ')}`;
 }
 
 /** Shows what a manager has found to processes that may see less. */
 export function refusalProblems(memory: NodeMemory | undefined): ServerProblem[] {
   if (memory?.lossy === undefined) return [];
-  const [cause, command = ''] = memory.lossy.split(REPAIR);
+  const [cause, command = ''] = memory.lossy.split(BEFORE_COMMAND);
   return [
     {
       check: 'lossy servers',
       cause: 'The servers would lose work',
-      effect: `new work is refused, and accepted work continues. ${cause}`,
+      effect: `new work is refused, and accepted work continues. ${cause} the next command`,
       next: command,
       command,
     },

@@ -13,12 +13,14 @@ import { UntracedRedis } from '../../../base/redis/untraced-redis.js';
 import { openManagement } from '../../tenancy/server-users/management.js';
 import { areDisposable } from './lossy-servers.js';
 import {
+  adviceOf,
   type BrokerNode,
   brokerProblems,
   clusterProblems,
   memoryProblems,
   redisLosses,
   refusalProblems,
+  replicaProblems,
   type SentinelView,
   type ServerProblem,
   sentinelProblems,
@@ -44,10 +46,11 @@ export async function serverProblems(overviews: OverviewStore, config: Config): 
     tryBrokers(config),
     listBrokers(config),
   ]);
-  const losses = redisLosses(nodes);
+  const losses = redisLosses(nodes, config.MUSTER_REDIS_DURABILITY);
   return [
     ...memoryProblems(memory),
-    ...(losses.length > 0 ? losses : refusalProblems(memory)),
+    ...(losses.length > 0 ? losses.map((loss) => ({ ...loss, next: adviceOf(loss) })) : refusalProblems(memory)),
+    ...replicaProblems(nodes, config.MUSTER_REDIS_DURABILITY),
     ...clusterProblems(redis),
     ...sentinelProblems(sentinels),
     ...brokerProblems(members ?? addresses),

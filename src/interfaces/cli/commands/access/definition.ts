@@ -1,4 +1,5 @@
 // Defines the commands `muster access ...`.
+import { Option } from 'commander';
 import { type Command, collect } from '../../program/command.js';
 
 export function registerAccess(program: Command): void {
@@ -60,12 +61,11 @@ function registerUsers(access: Command): void {
     .option('--management <url>', "the management API's URL, with credentials (default: MUSTER_MANAGEMENT_URL)")
     .option('--redis', 'also update Redis users, with ACL SETUSER')
     .option('--postgres', "also create PostgreSQL's roles and tables, as the administrator in MUSTER_POSTGRES_URL")
-    .option(
-      '--address-policy <when>',
-      'set the policy that keeps tasks for unknown agent ids: always, or if-new for a new installation only',
-    )
+    // Has no effect, since the policy is always set. Accepted because deployment files have it.
+    .addOption(new Option('--address-policy <when>').hideHelp())
     .option('--dry-run', 'print the changes without applying them')
     .option('--prune', 'remove users of agents that are not in the roster')
+    .option('--force', 'also remove rights that are in use, which cuts off the processes that use them')
     .option('--rotate', 'also set the passwords of existing users')
     .runs(module, 'accessApply');
 }

@@ -8,9 +8,9 @@ import { type Config, loadConfig, refusePlaintext } from '../../../../base/proce
 import { isCluster } from '../../../../base/redis/address.js';
 import { list } from '../../../../base/wording.js';
 import { currentActor } from '../../../../core/journal/actor.js';
-import { ADDRESS_POLICY_MODES, planAddressPolicy } from '../../../../modules/tenancy/server-users/address-policy.js';
+import { planAddressPolicy } from '../../../../modules/tenancy/server-users/address-policy.js';
 import { makeChanges, planAccess } from '../../../../modules/tenancy/server-users/apply.js';
-import type { RedisChange } from '../../../../modules/tenancy/server-users/apply-redis.js';
+import { lostInRedis, type RedisChange } from '../../../../modules/tenancy/server-users/apply-redis.js';
 import { type BrokerUser, brokerUsers } from '../../../../modules/tenancy/server-users/broker-users.js';
 import { aclFile, definitions, script } from '../../../../modules/tenancy/server-users/definitions.js';
 import { openManagement, vhostOf } from '../../../../modules/tenancy/server-users/management.js';
@@ -89,9 +89,6 @@ async function apply(output: Output, users: Users, options: Options): Promise<vo
   if (url === undefined) throw InvalidConfig('MUSTER_MANAGEMENT_URL is not set; set it, or use --management');
   if (!URL.canParse(url)) throw InvalidInput('--management', 'it is not a URL');
   refusePlaintext('--management', url, config);
-  const mode = ADDRESS_POLICY_MODES.find((known) => known === options.addressPolicy);
-  if (mode !== options.addressPolicy)
-    throw InvalidInput('--address-policy', `use ${ADDRESS_POLICY_MODES.join(' or ')}`);
   const dry = options.dryRun === true;
   const how = {
     prefix: config.MUSTER_PREFIX,
@@ -108,12 +105,13 @@ async function apply(output: Output, users: Users, options: Options): Promise<vo
   const { passwords } = secrets;
   const management = openManagement(url);
   const plan = await planAccess(management, broker, passwords, { vhost, ...how });
-  const policy = await planAddressPolicy(management, { vhost, prefix: how.prefix, mode });
-  const brokerChanges = [...policy.changes, ...plan.changes];
+  const policy = await planAddressPolicy(management, vhost, how.prefix);
+  const brokerChanges = [...policy, ...plan.changes];
   const roles = options.postgres === true ? await planRoles(config, roster, passwords, how) : undefined;
   const redisChanges = options.redis === true ? await RedisUserChanges.plan(redis, passwords, how) : undefined;
   try {
     refuseOtherPasswords(secrets, [...plan.differing, ...(redisChanges?.differing ?? []), ...(roles?.differing ?? [])]);
+    if (options.force !== true) refuseLossInUse(plan.inUse);
     const all = [...brokerChanges, ...(redisChanges?.changes ?? []), ...(roles?.changes ?? [])];
     const journalNotes: string[] = [];
     if (!dry) {
@@ -132,8 +130,8 @@ async function apply(output: Output, users: Users, options: Options): Promise<vo
       }
     }
     const notes = [
+      ...[...plan.lost, ...lostInRedis(redisChanges?.changes ?? [])].map((sentence) => `${sentence}.`),
       ...patternWarnings(broker),
-      ...policy.notes,
       ...(redisChanges?.notes ?? []),
       ...(roles?.notes ?? []),
       ...journalNotes,
@@ -148,7 +146,7 @@ async function apply(output: Output, users: Users, options: Options): Promise<vo
       ...notes.map((note) => paint.yellow(note)),
     ]);
     // In a deployment, this may be the only process that sees the policies. It comes last, so that logins can be repaired.
-    await refuseLossyServers({ ...config, MUSTER_MANAGEMENT_URL: url });
+    if (!dry) await refuseLossyServers({ ...config, MUSTER_MANAGEMENT_URL: url });
   } finally {
     redisChanges?.disconnect();
   }
@@ -180,6 +178,16 @@ async function addToJournal(
   } catch (error) {
     return [`The changes are not in the journal: ${errorMessage(error)}`];
   }
+}
+
+function refuseLossInUse(uses: readonly string[]): void {
+  if (uses.length === 0) return;
+  throw InvalidInput(
+    'The roster',
+    `it removes rights that are in use, so nothing was changed: ${list(uses, 10)}; ` +
+      "add the missing entry under 'capabilities' or 'subscriptions', or 'events: true'; " +
+      'or first stop the processes that use them; --force cuts them off',
+  );
 }
 
 /** Throws INVALID_INPUT if the passwords of existing users differ from those in the file. */

@@ -3,9 +3,9 @@
 import { addressExchange, exchangeName } from '../../../../base/bus/names.js';
 import { addressTopology } from '../../../../base/bus/topology.js';
 import type { Config } from '../../../../base/process/config.js';
-import { formatDuration } from '../../../../base/time/duration.js';
-import { addressPolicy, keepsEveryId, mergeAdvice } from '../../../../modules/tenancy/server-users/address-policy.js';
+import { vhostOf } from '../../../../modules/tenancy/server-users/management.js';
 import type { PolicyInfo } from '../../../../modules/tenancy/server-users/policies.js';
+import { addressLosses } from '../../../../modules/views/overview/policy-rules.js';
 import type { Finding } from './findings.js';
 import { notChecked } from './report.js';
 
@@ -24,7 +24,7 @@ export interface ExchangePolicy {
 }
 
 export function addressFinding(
-  config: Pick<Config, 'MUSTER_PREFIX' | 'MUSTER_TOPOLOGY' | 'MUSTER_ADDRESS_TTL_MS'>,
+  config: Pick<Config, 'MUSTER_PREFIX' | 'MUSTER_TOPOLOGY' | 'AMQP_URL'>,
   exchanges: readonly ExchangePolicy[],
   policies: readonly PolicyInfo[],
 ): Finding {
@@ -40,33 +40,10 @@ export function addressFinding(
       next: 'muster topology apply',
     };
 
-  const exchange = exchangeName(prefix, 'agent');
-  const applied = policies.find(({ name }) => name === declared.get(exchange));
-  if (applied !== undefined && keepsEveryId(applied, prefix))
-    return { check, level: 'ok', cause: `tasks for every agent id are kept, by the policy '${applied.name}'` };
-  if (applied?.definition['alternate-exchange'] !== undefined)
-    return {
-      check,
-      level: 'warning',
-      cause: `the policy '${applied.name}' gives '${exchange}' an alternate exchange other than '${addressExchange(prefix)}'`,
-      effect: 'tasks for unknown agent ids go there, and are neither stored nor returned',
-      next: mergeAdvice(applied, prefix),
-    };
-
-  const others = 'are returned to a mandatory publisher, and otherwise lost';
-  const { name: own } = addressPolicy(prefix);
-  if (applied !== undefined && policies.some((policy) => policy.name === own && keepsEveryId(policy, prefix)))
-    return {
-      check,
-      level: 'warning',
-      cause: `the policy '${applied.name}' applies to '${exchange}' instead of '${own}'`,
-      effect: `tasks for unknown agent ids ${others}`,
-      next: mergeAdvice(applied, prefix),
-    };
-  const ttl = formatDuration(config.MUSTER_ADDRESS_TTL_MS);
-  return {
-    check,
-    level: 'ok',
-    cause: `tasks for a known agent id are kept until ${ttl} after its inbox is deleted; others ${others}`,
-  };
+  const applied = policies.filter(({ name }) => name === declared.get(exchangeName(prefix, 'agent')));
+  const [loss] = addressLosses({ prefix, vhost: vhostOf(config.AMQP_URL), policies: applied });
+  if (loss === undefined)
+    return { check, level: 'ok', cause: `tasks for every agent id are kept, by the policy '${applied[0]!.name}'` };
+  const { cause, effect, next } = loss;
+  return { check, level: 'warning', cause, effect: `${effect}. Processes that see this refuse to start`, next };
 }

@@ -54,6 +54,7 @@ import { exitCodeOf, notChecked, Report, reportText, unlessDenied } from './repo
 import { retentionFindings } from './retention.js';
 import { hiddenFindings, storeTrial } from './store-trial.js';
 import { applicationFindings, traceFindings } from './traces.js';
+import { upgradeFindings } from './upgrade.js';
 
 const TIMEOUT_MS = 4000;
 const MAX_LOCKS = 1000;
@@ -154,6 +155,7 @@ async function inspectInstallation(
     ...(await budgetFindings(stores, Date.now())),
   );
   if (bus !== undefined) report.record('queues');
+  report.add(...(await unlessDenied('versions', upgradeFindings(config, stores, bus))));
 }
 
 function settingsFinding(config: ReturnType<typeof loadConfig>): Finding {

@@ -4,6 +4,7 @@
 import { unescape as decoded } from 'node:querystring';
 import { errorMessage } from '../../../../base/errors/record.js';
 import { isLoopback } from '../../../../base/net/loopback.js';
+import { passwordFileOf } from '../../../../base/net/password-file.js';
 import type { Config } from '../../../../base/process/config.js';
 import { parseRedisUrl, type RedisAddress } from '../../../../base/redis/address.js';
 import { openManagement, vhostOf } from '../../../../modules/tenancy/server-users/management.js';
@@ -123,7 +124,7 @@ export function loginFindings({ AMQP_URL, REDIS_URL, MUSTER_IDENTITY }: Config):
   const store = parseRedisUrl(REDIS_URL ?? '');
   if (typeof store !== 'string') {
     const { password, hosts } = loginOf(store);
-    if (!password && hosts.some((host) => !isLoopback(host))) {
+    if (!password && passwordFileOf(REDIS_URL!) === undefined && hosts.some((host) => !isLoopback(host))) {
       found.push({
         check: 'store login',
         level: 'warning',

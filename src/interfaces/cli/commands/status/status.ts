@@ -5,7 +5,7 @@ import { formatDuration } from '../../../../base/time/duration.js';
 import { count } from '../../../../base/wording.js';
 import { APPROXIMATE_COUNTS } from '../../../../core/policies/backlog/store.js';
 import type { CapabilityState, Need, Overview } from '../../../../modules/views/overview/contract.js';
-import { fleetLine } from '../../../../modules/views/overview/fleet-line.js';
+import { fleetLine, versionsLine } from '../../../../modules/views/overview/fleet-line.js';
 import { msSince } from '../../../../modules/views/why/rules/snapshot.js';
 import { showOverview } from '../../../operations/overview.js';
 import { andLimited } from '../../output/limited.js';
@@ -32,6 +32,7 @@ function linesOf(seen: Overview): string[] {
     ...(capabilities.length === 0 ? [] : ['', ...capabilityTable(capabilities, Date.parse(seen.at))]),
     ...(idle.length === 0 ? [] : ['', `Idle: ${idle.join(', ')}`]),
     ...(seen.subscriptions === undefined ? [] : ['', ...subscriptionTable(seen.subscriptions)]),
+    ...(seen.versions === undefined ? [] : ['', versionsLine(seen)]),
   ];
 }
 
