@@ -84,7 +84,7 @@ async function doctor(): Promise<{ steps: string[]; versions: string }> {
         submitter = undefined;
         await submitting;
       }
-      const named = [...earlier, earlierClient].filter(({ id }) => words.some((word) => word.startsWith(id)));
+      const named = [...earlier, earlierClient].filter(({ id }) => words.some((word) => word.startsWith(id.split('-')[0]!)));
       expect(named).toHaveLength(1);
       expect(await named[0]!.stop()).toBe(0);
     }
