@@ -82,7 +82,6 @@ it('is one trace, with retry, death and replay under the original submission', a
     '  ann: process muster.task.work.p2 test#1 failed(attempt_failed) [task.started task.retrying]',
     '  ann: process muster.task.work.p2 test#2 failed(attempts_exhausted) [task.started task.dead]',
     '  ann: process muster.task.work.p2 test#3 [task.started task.completed]',
-    '  anyone: send muster.delay.N test#2',
     '  anyone: send muster.task build#1',
     '  anyone: send muster.task deploy#1',
     '  anyone: send muster.task test#1',
@@ -90,11 +89,9 @@ it('is one trace, with retry, death and replay under the original submission', a
     '  client: approve deploy#0 [task.approved]',
     '  client: replay muster.task.work.p2 test#3',
   ];
-  // On a slow broker a manager sends more: it republishes a message that is unconfirmed after 2 s, and sends a retry
-  // directly if it is 2 s late.
-  const lateRetry = '  anyone: send muster.task test#2';
+  // On a slow broker, a manager republishes a message that is unconfirmed after 2 s.
   const withoutCopies = (lines: readonly string[]) =>
-    lines.filter((line, i) => line !== lateRetry && (!line.startsWith('  anyone: send') || lines.indexOf(line) === i));
+    lines.filter((line, i) => !line.startsWith('  anyone: send') || lines.indexOf(line) === i);
   // The broker's confirm may arrive before the submission has ended.
   const linesOf = (spans: readonly Span[]) =>
     tree(spans).map((line) => line.replace(/^(client: submit .*) task\.dispatched\]$/, '$1]'));

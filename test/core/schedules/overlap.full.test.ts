@@ -1,4 +1,4 @@
-// The overlap policy applies to all unfinished trees of a schedule. Runs on virtual time.
+// The overlap policy applies to all unfinished tasks of a schedule, but not to their follow-ups. Runs on virtual time.
 
 import type { ScheduleSpec } from '../../../src/core/schedules/contract.js';
 import { agent, capability, NonRetryableError } from '../../../src/index.js';
@@ -17,21 +17,23 @@ beforeEach(async () => {
   // No agent offers 'child', so each child stays unfinished until it is cancelled.
   const fanOut = capability('fan-out').handle(async (input, context) => {
     if (isBroken) throw new NonRetryableError('broken');
-    children.push((await context.client.submit('child', {}, input as { detached?: boolean })).id);
+    const child = await context.client.submit('child', {});
+    children.push(child.id);
+    if (input !== 'returns') await context.client.outcome(child);
   });
   await agent('ann', fanOut).start(world.client);
 });
 afterEach(() => world.close());
 
-async function add(overlap: ScheduleSpec['overlap'], parameters = {}, every_ms = EVERY): Promise<void> {
+async function add(overlap: ScheduleSpec['overlap'], parameters: object | string = {}): Promise<void> {
   const task = { capability: 'fan-out', parameters };
-  await world.until(world.client.schedules.add({ name: 'crawl', every_ms, overlap, task }));
-  await world.advance(every_ms + 2000);
+  await world.until(world.client.schedules.add({ name: 'crawl', every_ms: EVERY, overlap, task }));
+  await world.advance(EVERY + 2000);
 }
 const states = () => world.until(Promise.all(children.map(async (id) => (await world.client.task(id))?.status)));
 const cancel = (id: string) => world.until(world.client.cancel(id));
 
-it.each(['skip', 'queue'] as const)('%s waits for the children of finished tasks, manual or not', async (overlap) => {
+it.each(['skip', 'queue'] as const)('%s waits for tasks that await their children, manual or not', async (overlap) => {
   await add(overlap);
   await world.until(world.client.schedules.run('crawl'));
   await world.advance(EVERY);
@@ -50,31 +52,10 @@ it('cancel_previous cancels the children of all earlier tasks', async () => {
   expect((await states()).map((state) => state === 'cancelled')).toEqual([true, true, false]);
 });
 
-it('cancel_previous cancels a child whose root has expired', async () => {
-  const days = 2 * 86_400_000;
-  await add('cancel_previous', {}, days);
-  await world.advance(days);
-  expect((await states()).map((state) => state === 'cancelled')).toEqual([true, false]);
-});
-
-it.each(['skip', 'cancel_previous'] as const)('%s ignores detached children', async (overlap) => {
-  await add(overlap, { detached: true });
+it.each(['skip', 'cancel_previous'] as const)('%s ignores the follow-ups of completed tasks', async (overlap) => {
+  await add(overlap, 'returns');
   await world.advance(EVERY);
   expect((await states()).map((state) => state === 'cancelled')).toEqual([false, false]);
-});
-
-it.each([0, 1])('skip waits for a replayed child of task %i, scheduled or manual', async (n) => {
-  await add('skip');
-  await world.until(world.client.schedules.run('crawl'));
-  await world.advance(1000);
-  const { instance } = world.client;
-  for (const id of children) await world.until(instance.taskCommands.cancel(id, { reason: 'deadline' }));
-  await world.advance(EVERY);
-  await cancel(children[2]!);
-  const desk = await DeadLetters.of(instance, 'ann');
-  expect(await world.until(desk.replay({ filter: { task: children[n]! } }))).toMatchObject({ redriven: 1 });
-  await world.advance(2 * EVERY);
-  expect(children).toHaveLength(3);
 });
 
 it('skip waits for an earlier occurrence that was replayed', async () => {

@@ -337,7 +337,7 @@ describe('a handler that ignores its timeout', () => {
     await world.client.limits.set('model', { concurrency: 1 });
     await join({ work: (name) => work(name, ms) }, { concurrency: 4 });
     const ids = await submit(2, 'task', { ...options, timeoutMs: 1000, retry: { max_attempts: 1 } });
-    await world.advance(90_000);
+    await world.advance(110_000);
     expect(starts[1]!.at - starts[0]!.at).toBeCloseTo(gap, -2);
     for (const id of ids) expect(await world.client.task(id)).toMatchObject({ error: { code: 'TIMED_OUT' } });
   });

@@ -114,7 +114,15 @@ it('a task that an HTTP agent claims just as its breaker opens goes to another a
     if (event !== 'task.started') return;
     stop();
     const since = breakers.known.now();
-    breakers.known.presume('mill@bad', { state: 'open', version: 1, since, trips: 1, tryAt: since + 6e5, by: 'api' });
+    breakers.known.presume('mill@bad', {
+      state: 'open',
+      version: 1,
+      since,
+      trips: 1,
+      tryAt: since + 6e5,
+      by: 'api',
+      rules: breakers.rules,
+    });
   });
   const task = await w.client.submit('mill');
   expect(await bad.claim({ wait_seconds: 1 })).toEqual([]);
