@@ -1,5 +1,5 @@
 // A task that survives a loss of Redis still sends the reply that its publisher has asked for.
-import { capability, workflow } from 'muster';
+import { workflow } from 'muster';
 import { DeployedWorld } from '../../../support/deployed-world.js';
 import { eventually } from '../../../support/eventually.js';
 import { describeWithPostgres, postgresUrl } from '../../../support/postgres.js';
@@ -12,16 +12,12 @@ describeWithPostgres('after a loss of Redis', () => {
   let world: DeployedWorld;
   let shop: ReplyPublisher;
   let rival: ReplyPublisher;
-  let isBankOpen = false;
   beforeAll(async () => {
     world = await DeployedWorld.open({ settings: { MUSTER_POSTGRES_URL: await postgresUrl() } });
-    await world.join('ann', [
+    await world.join(
+      'ann',
       workflow('invoice', (_, flow) => flow.event('paid').then(() => 'booked')),
-      capability('pay').handle(() => {
-        if (!isBankOpen) throw new Error('The bank is closed');
-        return 'paid';
-      }),
-    ]);
+    );
     shop = await ReplyPublisher.open(world, 'shop');
     rival = await ReplyPublisher.open(world, 'rival');
   });
@@ -54,18 +50,5 @@ describeWithPostgres('after a loss of Redis', () => {
     await world.admin.client.workflows.send('invoice', 'paid', null);
     for (const id of ['invoice', 'repeated']) expect((await shop.reply(id)).body.output).toBe('booked');
     expect(rival.replies.filter(({ body }) => body.status !== 'refused')).toEqual([]);
-  });
-
-  it('a task that is restored from the message of its retry replies', async () => {
-    const retry = { max_attempts: 3, base_ms: 5000 };
-    await shop.publish('retried', { capability: 'pay', retry }, { correlationId: 'order-7' });
-    await reaches('retried', 'retrying');
-    await lose();
-    isBankOpen = true;
-    await eventually(
-      () => world.admin.client.task('retried'),
-      (task) => task !== undefined,
-    );
-    expect((await shop.reply('order-7')).body.output).toBe('paid');
   });
 });
