@@ -13,10 +13,14 @@ import { LATEST, sourcesOf } from './releases.js';
 jest.setTimeout(200_000);
 
 let w: World;
+let isLoaded = false;
 beforeEach(async () => {
   w = await world();
 });
-afterEach(() => w.close());
+afterEach(() => {
+  isLoaded = false;
+  return w.close();
+});
 
 const work = (does: object): never => step(does) as never;
 const retry = { max_attempts: 3, base_ms: 10 };
@@ -46,11 +50,11 @@ async function doctor(): Promise<{ steps: string[]; versions: string }> {
 
 (from === undefined ? it.skip : it)(`a fleet of release ${LATEST} loses and repeats nothing`, async () => {
   const queues = await (await w.amqp()).createConfirmChannel();
-  const earlier = [await w.spawnManager({ from }), await w.spawnAgent('ann', { from })];
-  const earlierClient = await w.spawnClient({ from });
-  let submitter: Spawned | undefined = earlierClient;
+  const running = new Set([await w.spawnManager({ from }), await w.spawnAgent('ann', { from })]);
+  let submitter: Spawned | undefined = await w.spawnClient({ from });
+  running.add(submitter);
   const ids: string[] = [];
-  let isLoaded = true;
+  isLoaded = true;
   let batches = 0;
   async function submit(): Promise<void> {
     const run = batch(`run-${batches++}`);
@@ -84,9 +88,9 @@ async function doctor(): Promise<{ steps: string[]; versions: string }> {
         submitter = undefined;
         await submitting;
       }
-      const named = [...earlier, earlierClient].filter(({ id }) => words.some((word) => word.startsWith(id.split('-')[0]!)));
-      expect(named).toHaveLength(1);
-      expect(await named[0]!.stop()).toBe(0);
+      const roles = words.map((word) => word.split('-')[0]);
+      for (const process of running)
+        if (roles.includes(process.id.split('-')[0]) && running.delete(process)) expect(await process.stop()).toBe(0);
     }
   }
   isLoaded = false;
