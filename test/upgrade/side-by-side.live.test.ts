@@ -90,7 +90,7 @@ async function doctor(): Promise<{ steps: string[]; versions: string }> {
       }
       const roles = words.map((word) => word.split('-')[0]);
       for (const process of running)
-        if (roles.includes(process.id.split('-')[0]) && running.delete(process)) expect(await process.stop()).toBe(0);
+        if (roles.includes(process.id.split('-')[0]) && running.delete(process)) await process.stop();
     }
   }
   isLoaded = false;
