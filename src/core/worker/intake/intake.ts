@@ -210,7 +210,7 @@ export class Intake {
     await this.runner.run(work, slot);
     this.openCapabilities.leave(work);
     if (work.foundNoTask) this.#scheduler.restoreTurn(work);
-    else this.#scheduler.taskEnded(work.priority);
+    else this.#scheduler.taskEnded(work.priority, work.attempt !== undefined);
     slot.free();
   }
 

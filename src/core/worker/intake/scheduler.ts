@@ -230,11 +230,13 @@ export class Scheduler extends EventEmitter<SchedulerEvents> {
     if (this.mode === 'pull') this.emit('demand');
   }
 
-  taskEnded(priority: PriorityClass): void {
+  /** `hasRun` is false if the claim found nothing to run. Such a slot says nothing about the length of tasks. */
+  taskEnded(priority: PriorityClass, hasRun: boolean): void {
     const { mode } = this;
-    // A slot can also end without a handler, if its claim finds nothing to run.
-    this.#settling = Math.max(0, this.#settling - 1);
-    this.#pace.taskEnded(this.slots.isReserved(priority) && this.#hasLowerClasses);
+    if (hasRun) {
+      this.#settling = Math.max(0, this.#settling - 1);
+      this.#pace.taskEnded(this.slots.isReserved(priority) && this.#hasLowerClasses);
+    }
     this.prefetch.ended(this.mode === 'push' ? this.#pace.meanMs : undefined);
     if (this.mode !== mode) this.#modeChanged();
   }
