@@ -18,14 +18,19 @@ const SETUP = support('seed.cjs', 'hide-addresses.cjs', 'fleet-settings.cjs', 'd
 /** Node can require() these, but Jest's sandbox cannot. */
 const ES_MODULES = [
   '@agentclientprotocol',
+  '@ai-sdk',
   '@babel/(parser|types|helper-string-parser|helper-validator-identifier)',
   '@kubernetes-models',
   '@octokit/webhooks-methods',
+  '@workflow/serde',
+  'ai',
   'commander',
+  'entities',
   'eventsource-parser',
   'fast-check',
   'jose',
   'kubernetes-models',
+  'parse5',
   'pure-rand',
 ];
 
@@ -51,6 +56,7 @@ const common = {
     '^#samples$': '<rootDir>/samples/src/index.ts',
     '^muster/testing$': '<rootDir>/src/interfaces/testing/index.ts',
     '^@octokit/webhooks-methods$': '<rootDir>/node_modules/@octokit/webhooks-methods/dist-node/index.js',
+    '^(zod/.*)\\.js$': '$1.cjs',
     '^(\\.{1,2}/.*)\\.js$': '$1',
   },
   // Jest reads every file below these folders before its first run.
@@ -68,8 +74,8 @@ const withoutServers = { setupFilesAfterEnv: [...SETUP, ...support('without-serv
 /** A sample of the tests of muster/ai, and with MUSTER_TEST_CASES=all every one that uses it. */
 const AI_TESTS = process.env.MUSTER_TEST_CASES === 'all' ? ['{ai,chat}/**/*'] : ['ai/{parts,version}.*'];
 
-/** Runs the unit tests of muster/ai again with version 7 of the AI SDK, whose packages are ES modules. */
-const withAi7 = {
+/** Runs the unit tests of muster/ai again with version 6 of the AI SDK. */
+const withAi6 = {
   ...withoutServers,
   testMatch: AI_TESTS.map((files) => `<rootDir>/test/integrations/${files}test.ts`),
   testPathIgnorePatterns: [
@@ -79,13 +85,9 @@ const withAi7 = {
     '/ai/models/',
     '/chat/conversations/',
   ],
-  moduleNameMapper: { ...common.moduleNameMapper, '^(zod/.*)\\.js$': '$1.cjs' },
-  resolver: '<rootDir>/test/support/resolve-ai-7.cjs',
+  resolver: '<rootDir>/test/support/resolve-ai-6.cjs',
   testEnvironmentOptions: { isolated: true },
-  globals: { MUSTER_TEST_AI_VERSION: 7 },
-  transformIgnorePatterns: common.transformIgnorePatterns.map(
-    (pattern) => `^(?!.*/node_modules/(ai-7|@workflow/serde/)).*${pattern}`,
-  ),
+  globals: { MUSTER_TEST_AI_VERSION: 6 },
 };
 
 const project = (displayName, options) => ({
@@ -104,7 +106,7 @@ module.exports = {
     }),
     project('smoke', withServers('omit-certificates.cjs')),
     project('slow', withoutServers),
-    project('ai-7', withAi7),
+    project('ai-6', withAi6),
     project('live', withServers('omit-certificates.cjs')),
     project('full', withServers()),
   ],

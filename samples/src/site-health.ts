@@ -5,6 +5,7 @@ import { get } from 'node:http';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { ReferenceFailure } from 'muster/repositories';
+import { type DefaultTreeAdapterTypes, parse } from 'parse5';
 import { z } from 'zod';
 import { contentType } from './site-server.js';
 
@@ -16,13 +17,15 @@ export const checkSchema = z.object({
   sha256: z.string().describe('SHA-256 of the received bytes, which match the file on disk'),
 });
 
+type Element = DefaultTreeAdapterTypes.Element;
+
 export type HealthCheck = z.infer<typeof checkSchema>;
 
 const maxChecks = 20;
 const maxProblems = 50;
 const timeoutMs = 5_000;
-/** Comments, and the content of scripts. */
-const NOT_MARKUP = /<!--[\s\S]*?(?:-->|$)|(<script\b[^<>]*>)[\s\S]*?(?:<\/script|$)/gi;
+/** The values of `rel` with which a page loads the target of a <link>. Others, such as `canonical`, only refer to it. */
+const LOADED = /(?:^|\s)(?:stylesheet|(?:[\w-]+-)?icon|(?:module)?preload|manifest)(?:\s|$)/i;
 /** An address that a template engine fills in. */
 const PLACEHOLDER = /\{[{%]|\$\{/;
 
@@ -95,15 +98,38 @@ function pagesOf(files: readonly string[]): [path: string, file: string][] {
 
 /** The same-origin resources that a page loads. Other origins are never requested. */
 function linksOf(url: string, path: string, page: Buffer): string[] {
-  const { origin, href: here } = new URL(path, url);
-  const markup = page.toString('utf8').replace(NOT_MARKUP, '$1');
-  return [...markup.matchAll(/<(?:link|script|img)\b[^<>]*?\s(?:href|src)\s*=\s*["']([^"'<>]+)["']/gi)].flatMap(
-    ([, to]) => {
-      if (PLACEHOLDER.test(to!) || !URL.canParse(to!, here)) return [];
-      const link = new URL(to!, here);
-      return link.origin === origin ? [link.pathname] : [];
-    },
-  );
+  const here = new URL(path, url);
+  const elements = elementsOf(page.toString('utf8'));
+  const base = elements.find((element) => element.tagName === 'base' && attributeOf(element, 'href') !== undefined);
+  const baseUrl = (base && URL.parse(attributeOf(base, 'href')!, here.href)) ?? here;
+  return elements.flatMap((element) => {
+    const address = resourceOf(element);
+    if (!address || PLACEHOLDER.test(address)) return [];
+    const link = URL.parse(address, baseUrl.href);
+    return link?.origin === here.origin ? [link.pathname] : [];
+  });
+}
+
+/** In document order, as a browser without scripts sees them. The content of a <template> is not among them. */
+function elementsOf(html: string): Element[] {
+  const elements: Element[] = [];
+  const pending = parse(html, { scriptingEnabled: false }).childNodes.toReversed();
+  for (let node = pending.pop(); node !== undefined; node = pending.pop()) {
+    if (!('tagName' in node)) continue;
+    elements.push(node);
+    for (const child of node.childNodes.toReversed()) pending.push(child);
+  }
+  return elements;
+}
+
+const attributeOf = ({ attrs }: Element, name: string): string | undefined =>
+  attrs.find((attribute) => attribute.name === name)?.value;
+
+/** The address of the file that the element loads, if any. */
+function resourceOf(element: Element): string | undefined {
+  if (element.tagName === 'script' || element.tagName === 'img') return attributeOf(element, 'src');
+  const isLoaded = element.tagName === 'link' && LOADED.test(attributeOf(element, 'rel') ?? '');
+  return isLoaded ? attributeOf(element, 'href') : undefined;
 }
 
 async function checkOne(url: string, path: string, file: string, signal: AbortSignal): Promise<HealthCheck> {

@@ -12,7 +12,7 @@ export const contentFile =
   /\.(?:md|markdown|rst|txt|jsonc?|ya?ml|toml|ini|cfg|csv|lock|html?|css|svg|png|jpe?g|gif|webp|ico|pdf|woff2?|typed)$|(?:^|\/)(?:licen[cs]e|readme|notice|authors|\.\w*ignore|\.gitattributes|\.editorconfig)$/i;
 
 const PARSER_MISSING =
-  'Parsing JavaScript and TypeScript needs the package @babel/parser, which is not installed. Next: npm install @babel/parser@7';
+  'Parsing JavaScript and TypeScript needs the package @babel/parser, which is not installed. Next: npm install @babel/parser';
 
 /** Why a file could not be parsed. `line` is set for a syntax error. */
 export interface Unparsed {

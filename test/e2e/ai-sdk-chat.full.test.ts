@@ -1,4 +1,4 @@
-// The chat of the AI SDK, in versions 6 and 7, never keeps the text of a run that failed. Version 7 is
+// The chat of the AI SDK, in versions 6 and 7, never keeps the text of a run that failed. Version 6 is
 // installed into a temporary project.
 import { fork, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -16,14 +16,14 @@ afterAll(() => rmSync(project, { recursive: true, force: true }));
 /** False if no registry is reachable. */
 function install(): boolean {
   writeFileSync(join(project, 'package.json'), '{"private": true}');
-  const words = ['install', '--prefer-offline', '--no-audit', '--no-fund', 'ai@7.1.27'];
+  const words = ['install', '--prefer-offline', '--no-audit', '--no-fund', 'ai@6.0.359'];
   const { status, stderr } = spawnSync('npm', words, { cwd: project, encoding: 'utf8' });
   if (status !== 0 && !/ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ETIMEDOUT|ENETUNREACH/.test(stderr)) throw new Error(stderr);
   return status === 0;
 }
 
-const VERSIONS: [number, string][] = [[6, resolve(__dirname, '../..')]];
-if (install()) VERSIONS.push([7, project]);
+const VERSIONS: [number, string][] = [[7, resolve(__dirname, '../..')]];
+if (install()) VERSIONS.push([6, project]);
 
 let client: Client;
 let server: Server;

@@ -68,7 +68,7 @@ it('any other bundle runs in memory, reads OTEL_PROPAGATORS, and exports spans o
       await client.close();
     });`);
   // These are not installed with Muster.
-  expect(files.filter((file) => /node_modules\/(protobufjs|@grpc|@opentelemetry\/sdk-node)/.test(file))).toEqual([]);
+  expect(files.filter((file) => /node_modules\/(protobufjs|@grpc|@opentelemetry\/sdk-trace)/.test(file))).toEqual([]);
   const received: string[] = [];
   const same = (bytes: Buffer): Buffer => bytes;
   const collect = ({ request }: ServerUnaryCall<Buffer, Buffer>, done: sendUnaryData<Buffer>): void => {

@@ -129,7 +129,7 @@ describeUnless(why)('the installed package', () => {
 
     it.each([
       ['manager', { MUSTER_METRICS_PORT: '1' }, 'prom-client'],
-      ['manager', { MUSTER_TRACES: 'jaeger' }, '@opentelemetry/core'],
+      ['manager', { MUSTER_TRACES: 'jaeger' }, '@opentelemetry/exporter-jaeger'],
       ['api', {}, 'fastify'],
     ])('%s with %j reports that %s must be installed', async (command, settings, name) => {
       const { code, said } = await run(PROGRAM, { ...foreign.settings, ...settings }, command).ended;

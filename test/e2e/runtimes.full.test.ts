@@ -16,7 +16,7 @@ const folder = mkdtempSync(join(tmpdir(), 'muster-runtimes-'));
 const project = join(folder, 'project');
 const tool = (name: string): string => join(folder, 'node_modules/.bin', name);
 const TOOLS = ['bun@1.5.0', 'deno@2.9.6', 'pnpm@12.31.0'];
-const PACKAGES = ['@sentry/node@11.27.0', '@nestjs/common@12', '@nestjs/core@12', 'reflect-metadata', 'rxjs'];
+const PACKAGES = ['@sentry/node@11.32.0', '@nestjs/common@12', '@nestjs/core@12', 'reflect-metadata', 'rxjs'];
 
 let world: World;
 async function run(program: string, words: string[], settings: object = {}): Promise<string> {

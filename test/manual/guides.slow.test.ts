@@ -349,9 +349,7 @@ it('a workflow finishes on the version that started it', async () => {
 });
 
 it('the test of the guide to testing passes on the workflow of the template', async () => {
-  const load = (name: string) => require(name === 'ai' ? 'ai-7' : name);
   const tickets = await evaluate(read('templates/worker/src/tickets.ts'), {
-    load,
     returns: '{ answerTicket, ticketWorkflow }',
   });
   const tests: ((context: object) => Promise<void>)[] = [];

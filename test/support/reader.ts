@@ -23,9 +23,6 @@ afterEach(async () => {
   for (const terminal of terminals.splice(0).reverse()) await terminal.interrupt();
 });
 
-/** The project's packages that have another name in this checkout. */
-const ALIASES: Record<string, string> = { ai: 'ai-7', '@ai-sdk/anthropic': 'ai-7-anthropic' };
-
 /** Loads TypeScript in place of tsx, which this checkout does not have. */
 const TSX = {
   'index.js': `require('node:module').register('./hooks.mjs', require('node:url').pathToFileURL(__filename));`,
@@ -47,9 +44,9 @@ function install(project: string): void {
   symlinkSync('../muster/bin/muster.cjs', join(modules, '.bin/muster'));
   for (const [name, text] of Object.entries(TSX)) writeFileSync(join(modules, 'tsx', name), text);
   const { optionalDependencies } = JSON.parse(read(root, 'package.json'));
-  for (const name of [...REQUIRED_PACKAGES, ...Object.keys({ ...optionalDependencies, ...ALIASES }), 'esbuild']) {
+  for (const name of [...REQUIRED_PACKAGES, ...Object.keys(optionalDependencies), 'ai', 'esbuild']) {
     mkdirSync(dirname(join(modules, name)), { recursive: true });
-    symlinkSync(join(root, 'node_modules', ALIASES[name] ?? name), join(modules, name));
+    symlinkSync(join(root, 'node_modules', name), join(modules, name));
   }
 }
 

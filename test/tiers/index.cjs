@@ -5,7 +5,7 @@ const { storeContracts } = require('./stores.cjs');
 /** `npm test` runs the first tier, `.ci/run` the first two, and `npm run test:full` all three. */
 const TIERS = {
   fast: ['unit', 'smoke'],
-  ci: ['slow', 'ai-7', 'live'],
+  ci: ['slow', 'ai-6', 'live'],
   full: ['full'],
 };
 /** A file named *.SUFFIX.test.ts belongs to the project SUFFIX. All others are unit tests. */

@@ -11,12 +11,12 @@ import {
   TraceFlags,
   trace,
 } from '@opentelemetry/api';
-import type { IdGenerator, Sampler, TracerConfig } from '@opentelemetry/sdk-trace-base';
+import type { IdGenerator, Sampler, TracerProviderOptions } from '@opentelemetry/sdk-trace';
 import type { SharedTracer, SpanStarter } from '../../base/telemetry/tracing.js';
 
-/** An optional package, which is not needed if the host already exports everything. */
-type Sdk = typeof import('@opentelemetry/sdk-trace-base');
-export type ProviderConfig = Required<Pick<TracerConfig, 'resource' | 'sampler' | 'spanProcessors'>>;
+/** The caller loads it, because it is not needed if the host already exports everything. */
+type Sdk = typeof import('@opentelemetry/sdk-trace');
+export type ProviderConfig = Required<Pick<TracerProviderOptions, 'resource' | 'sampler' | 'spanLimits' | 'spanProcessors'>>;
 
 const { version } = require('../../../package.json') as { version: string };
 
@@ -75,7 +75,7 @@ function privateTracer(sdk: Sdk, config: ProviderConfig) {
       return { decision, traceState: decision === sdk.SamplingDecision.NOT_RECORD ? undefined : next.traceState };
     },
   };
-  const tracer = new sdk.BasicTracerProvider({ ...config, idGenerator, sampler }).getTracer('muster', version);
+  const tracer = new sdk.TracerProvider({ ...config, idGenerator, sampler }).getTracer('muster', version);
   return (name: string, options: SpanOptions, context: Context, chosen: Partial<SpanContext>): Span => {
     next = chosen;
     return tracer.startSpan(name, options, context);

@@ -1,7 +1,7 @@
 // Counts the spans that never reach a collector. The SDK drops them silently, from its queue and after a failed export.
-import type { SpanExporter, SpanProcessor } from '@opentelemetry/sdk-trace-base';
-import { fromEnvironment } from '../../base/process/config.js';
+import type { SpanExporter, SpanProcessor } from '@opentelemetry/sdk-trace';
 import { untraced } from '../../base/telemetry/untraced.js';
+import type { Batches } from './sdk-environment.js';
 
 /** The SDK's default. */
 const MAX_QUEUE_SIZE = 2048;
@@ -61,11 +61,12 @@ export function counted(inner: SpanExporter, losses: Losses): CountedExporter {
 
 /** The SDK's batch processor, which is never given more spans than its queue holds. */
 export function batching(
-  sdk: typeof import('@opentelemetry/sdk-trace-base'),
+  sdk: typeof import('@opentelemetry/sdk-trace'),
   exporter: SpanExporter,
   losses: Losses,
+  options: Batches,
 ): SpanProcessor {
-  const maxQueueSize = Number(fromEnvironment('OTEL_BSP_MAX_QUEUE_SIZE')) || MAX_QUEUE_SIZE;
+  const maxQueueSize = options.maxQueueSize || MAX_QUEUE_SIZE;
   let queued = 0;
   const dequeuing: SpanExporter = {
     export(spans, done) {
@@ -74,7 +75,7 @@ export function batching(
     },
     shutdown: () => exporter.shutdown(),
   };
-  const batches = new sdk.BatchSpanProcessor(dequeuing, { maxQueueSize });
+  const batches = new sdk.BatchSpanProcessor({ ...options, exporter: dequeuing, maxQueueSize });
   return {
     onStart: (span, parent) => batches.onStart(span, parent),
     onEnd(span) {

@@ -1,4 +1,4 @@
-// Exports spans with the OpenTelemetry SDK, by OTLP, to Jaeger or both. The SDK takes 0.3 s to load, so it is
+// Exports spans with the OpenTelemetry SDK, by OTLP, to Jaeger or both. The SDK is slow to load, so it is
 // loaded only when tracing is on. A collector outage causes no error, log line or delay: lost spans are only counted.
 
 import { readFileSync } from 'node:fs';
@@ -7,7 +7,7 @@ import https from 'node:https';
 import { isDeepStrictEqual } from 'node:util';
 import { context, propagation, trace } from '@opentelemetry/api';
 import type { Resource } from '@opentelemetry/resources';
-import type { Sampler, SpanExporter } from '@opentelemetry/sdk-trace-base';
+import type { Sampler, SpanExporter } from '@opentelemetry/sdk-trace';
 import { within } from '../../base/async/within.js';
 import { Closed } from '../../base/errors/errors.js';
 import { warnOnce } from '../../base/errors/warn-once.js';
@@ -17,6 +17,7 @@ import { activeTracer, sampledByIdAlone, shareTracer } from '../../base/telemetr
 import { registrations } from '../../base/telemetry/untraced.js';
 import { type Clock, systemClock } from '../../base/time/clock.js';
 import { besideHost, hostExportsTo, type ProviderConfig } from './host-provider.js';
+import { applyLogLevel, batchesOf, propagatorOf, spanLimitsOf } from './sdk-environment.js';
 import { batching, counted, type Losses } from './span-losses.js';
 import { type OtelSettings, otlpSetting, otlpUrl, type Sampling, samplingOf } from './trace-settings.js';
 
@@ -121,15 +122,15 @@ function startExporting(
   if (isSameCollector && !overrulesHost(options, settings)) return undefined;
   if (sampling.problem !== undefined) warnOnce(`${sampling.problem}, so all traces are recorded`);
 
-  const sdk = load().trace;
+  const sdk = load();
   const agents: http.Agent[] = [];
   const losses: Losses = { failed: 0, pending: 0 };
   const exporters = (isSameCollector ? collectors : missing).map(({ kind, url }) =>
     counted(kind === 'otlp' ? otlpExporter(settings, agents) : jaegerExporter(url), losses),
   );
-  const spanProcessors = exporters.map((exporter) => batching(sdk, exporter, losses));
-  const config = { resource: resourceOf(options, settings), sampler: samplerOf(sampling), spanProcessors };
-  if (host !== undefined) shareTracer(besideHost(host, sdk, config, isSameCollector));
+  const spanProcessors = exporters.map((exporter) => batching(sdk.trace, exporter, losses, batchesOf(sdk)));
+  const config = { resource: resourceOf(options, settings), sampler: samplerOf(sampling), spanLimits: spanLimitsOf(sdk), spanProcessors };
+  if (host !== undefined) shareTracer(besideHost(host, sdk.trace, config, isSameCollector));
   else if (!register(config, sampling)) return undefined;
 
   // One by one: the SDK's own calls stop at the first failure, and the last spans of the others would be lost.
@@ -162,14 +163,11 @@ function overrulesHost({ sampleRatio }: TracingOptions, settings: OtelSettings):
 
 /** Returns false if the API refuses, because another version of it has registered something. */
 function register(config: ProviderConfig, sampling: Sampling): boolean {
-  new (load().node.NodeSDK)({
-    ...config,
-    autoDetectResources: false,
-    // Empty, or the SDK would export metrics and logs too.
-    metricReaders: [],
-    logRecordProcessors: [],
-    instrumentations: [],
-  }).start();
+  const sdk = load();
+  applyLogLevel(sdk);
+  context.setGlobalContextManager(new sdk.AsyncLocalStorageContextManager().enable());
+  propagation.setGlobalPropagator(propagatorOf(sdk));
+  trace.setGlobalTracerProvider(new sdk.trace.TracerProvider(config));
   if (activeTracer() === undefined) {
     warnOnce(
       `No spans are exported, because the application uses another copy of @opentelemetry/api, version ${registrations()?.version}. ` +
@@ -189,13 +187,13 @@ function unregister(): void {
 }
 
 function resourceOf({ serviceName, attributes }: TracingOptions, settings: OtelSettings): Resource {
-  const { defaultResource, detectResources, envDetector, resourceFromAttributes } = load().resources;
+  const { defaultResource, detectResources, resourceAttributesEnvDetector, resourceFromAttributes } = load().resources;
   return (
     defaultResource()
       .merge(resourceFromAttributes({ 'service.name': serviceName, ...attributes }))
       // Not the process detector: it would send the command line, which may contain secrets.
-      .merge(detectResources({ detectors: [envDetector] }))
-      .merge(resourceFromAttributes({ 'service.name': settings.OTEL_SERVICE_NAME }))
+      .merge(detectResources({ detectors: [resourceAttributesEnvDetector] }))
+      .merge(resourceFromAttributes({ 'service.name': settings.OTEL_SERVICE_NAME ?? fromEnvironment('OTEL_SERVICE_NAME') }))
   );
 }
 
@@ -207,19 +205,7 @@ function samplerOf({ ratio, parent }: Sampling): Sampler {
   return new ParentBasedSampler({ root, remoteParentSampled: root, localParentSampled: root });
 }
 
-/** Loads the packages that every mode needs. Bundlers accept a missing package only if it is required within `try`. */
-function load() {
-  try {
-    return {
-      core: require('@opentelemetry/core') as typeof import('@opentelemetry/core'),
-      node: require('./opentelemetry.js') as typeof import('./opentelemetry.js'),
-      resources: require('@opentelemetry/resources') as typeof import('@opentelemetry/resources'),
-      trace: require('@opentelemetry/sdk-trace-base') as typeof import('@opentelemetry/sdk-trace-base'),
-    };
-  } catch (error) {
-    throw loadError(error);
-  }
-}
+const load = () => require('./opentelemetry.js') as typeof import('./opentelemetry.js');
 
 /**
  * A collector may close an idle connection just as the next batch is sent on it. The OTLP exporters then send the batch
@@ -250,7 +236,7 @@ function otlpExporter(settings: OtelSettings, agents: http.Agent[]): SpanExporte
     ...parseKeyPairsIntoRecord(settings.OTEL_EXPORTER_OTLP_TRACES_HEADERS),
   };
   if (protocol === 'grpc') {
-    const { GrpcExporter, GrpcMetadata } = load().node;
+    const { GrpcExporter, GrpcMetadata } = load();
     return new GrpcExporter({ url, metadata: GrpcMetadata.fromHttp2Headers(headers) });
   }
   const httpAgentOptions = (scheme: string): http.Agent => {
@@ -258,15 +244,8 @@ function otlpExporter(settings: OtelSettings, agents: http.Agent[]): SpanExporte
     agents.push(agent);
     return agent;
   };
-  try {
-    const { OTLPTraceExporter } =
-      protocol === 'http/protobuf'
-        ? (require('@opentelemetry/exporter-trace-otlp-proto') as typeof import('@opentelemetry/exporter-trace-otlp-proto'))
-        : (require('@opentelemetry/exporter-trace-otlp-http') as typeof import('@opentelemetry/exporter-trace-otlp-http'));
-    return new OTLPTraceExporter({ url, headers, httpAgentOptions });
-  } catch (error) {
-    throw loadError(error);
-  }
+  const Exporter = protocol === 'http/protobuf' ? load().ProtobufExporter : load().JsonExporter;
+  return new Exporter({ url, headers, httpAgentOptions });
 }
 
 /** The exporter applies the standard variables for certificates only to an agent that it creates itself. */

@@ -19,14 +19,7 @@ export const OPTIONAL_PACKAGES = {
   'Looking up the prices of models': ['@pydantic/genai-prices'],
   'Parsing JavaScript and TypeScript in the reference agents': ['@babel/parser'],
   'The language model of MUSTER_LLM_URL': ['@ai-sdk/anthropic', '@ai-sdk/openai-compatible'],
-  'Sending traces': [
-    '@opentelemetry/core',
-    '@opentelemetry/exporter-jaeger',
-    '@opentelemetry/exporter-trace-otlp-http',
-    '@opentelemetry/exporter-trace-otlp-proto',
-    '@opentelemetry/resources',
-    '@opentelemetry/sdk-trace-base',
-  ],
+  'Sending traces to Jaeger': ['@opentelemetry/exporter-jaeger'],
 } as const satisfies Readonly<Record<string, readonly string[]>>;
 
 /**

@@ -1,4 +1,5 @@
-// The model of MUSTER_LLM_URL, MUSTER_LLM_KEY and MUSTER_LLM_MODEL, as a model of the AI SDK.
+// The model of MUSTER_LLM_URL, MUSTER_LLM_KEY and MUSTER_LLM_MODEL, as a model of the AI SDK. Muster calls it directly,
+// so it works with either version of the package `ai`, and without it.
 import type { Config } from '../../base/process/config.js';
 import { loadError } from '../../base/process/packages.js';
 import { actualUrls } from './failure-text.js';

@@ -72,8 +72,8 @@ const TIER_FACTORS: Readonly<Record<string, Price['tiers']>> = { 'gpt-6-astra': 
 const REGIONAL_FACTOR = 1.1;
 
 /**
- * Anthropic's fast mode multiplies the rates of tokens. The price data has these rates only under ids of gateways, such
- * as 'anthropic/claude-opus-4.8-fast', from which the factors are taken.
+ * Anthropic's fast mode multiplies the rates of tokens. The price data lacks these rates for Opus 4.6 and 4.7 and at most
+ * other hosts, so a factor serves all models. A test compares it with the rates that the data has.
  */
 function fastFactor(id: string): number {
   if (!id.includes('claude') || id.includes('fast')) return 1;

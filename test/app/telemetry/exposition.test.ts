@@ -5,7 +5,7 @@
  */
 import { context, propagation, trace } from '@opentelemetry/api';
 import { NodeSDK } from '@opentelemetry/sdk-node';
-import { AlwaysOffSampler, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base';
+import { AlwaysOffSampler, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace';
 import type { EventRecord } from '../../../src/app/catalog.js';
 import { OPEN_METRICS, PLAIN, prefersOpenMetrics } from '../../../src/app/telemetry/exposition.js';
 import { createMetrics } from '../../../src/app/telemetry/metrics.js';
@@ -71,7 +71,7 @@ describe('with tracing', () => {
 
   const start = (sampled: boolean): NodeSDK => {
     const sdk = new NodeSDK({
-      spanProcessors: [new SimpleSpanProcessor(new InMemorySpanExporter())],
+      spanProcessors: [new SimpleSpanProcessor({ exporter: new InMemorySpanExporter() })],
       ...(sampled ? {} : { sampler: new AlwaysOffSampler() }),
       metricReaders: [],
       logRecordProcessors: [],

@@ -10,6 +10,7 @@ import { readFileSync } from 'node:fs';
 import https from 'node:https';
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
+import { trace } from '@opentelemetry/api';
 import { startTracing } from '../../../src/app/telemetry/tracing-sdk.js';
 import { isTracing, withSpan } from '../../../src/base/telemetry/tracing.js';
 import { Authority } from '../../access/certificates.js';
@@ -277,6 +278,15 @@ it('counts the spans that do not fit into the queue of the exporter', async () =
   for (let n = 0; n < 3000; n++) withSpan('internal', 'burst', undefined, {}, () => {});
   expect(tracing.lost()).toBe(3000 - 2048 - 512);
   await tracing.shutdown();
+});
+
+it('applies the standard variables for limits', async () => {
+  process.env.OTEL_ATTRIBUTE_VALUE_LENGTH_LIMIT = '3';
+  const tracing = await startTracing({ mode: 'jaeger', serviceName: 'x', jaegerEndpoint: jaegerEndpoint() });
+  delete process.env.OTEL_ATTRIBUTE_VALUE_LENGTH_LIMIT;
+  trace.getTracer('shop').startSpan('order', { attributes: { city: 'Lisbon' } }).end();
+  await tracing.shutdown();
+  expect(collector.jaegerSpans().find(({ name }) => name === 'order')!.tags).toMatchObject({ city: 'Lis' });
 });
 
 it('counts what a collector rejects', async () => {

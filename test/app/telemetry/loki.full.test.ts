@@ -6,7 +6,7 @@
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { NodeSDK } from '@opentelemetry/sdk-node';
-import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base';
+import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace';
 import { agent } from '../../../src/app/agent/define.js';
 import { serve } from '../../../src/app/client/serve.js';
 import { openLoki } from '../../../src/app/telemetry/loki.js';
@@ -51,7 +51,7 @@ const entries = () =>
 
 it("receives a fleet's logs under four labels, with the task's trace id in the line", async () => {
   const sdk = new NodeSDK({
-    spanProcessors: [new SimpleSpanProcessor(new InMemorySpanExporter())],
+    spanProcessors: [new SimpleSpanProcessor({ exporter: new InMemorySpanExporter() })],
     metricReaders: [],
     logRecordProcessors: [],
     instrumentations: [],

@@ -6,7 +6,7 @@
 import { ROOT_CONTEXT } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
 import { isTracingSuppressed } from '@opentelemetry/core';
-import { RandomIdGenerator, SamplingDecision, TraceIdRatioBasedSampler } from '@opentelemetry/sdk-trace-base';
+import { RandomIdGenerator, SamplingDecision, TraceIdRatioBasedSampler } from '@opentelemetry/sdk-trace';
 import { startTracing } from '../../../src/app/telemetry/tracing-sdk.js';
 import { isInSample } from '../../../src/base/telemetry/host-sample.js';
 import { REGISTERED, registrations, untraced } from '../../../src/base/telemetry/untraced.js';

@@ -6,7 +6,7 @@
 
 import { context, propagation, SpanStatusCode, trace } from '@opentelemetry/api';
 import { NodeSDK } from '@opentelemetry/sdk-node';
-import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base';
+import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace';
 import { extrasIn } from '../../../src/base/telemetry/trace-extras.js';
 import { isTracing } from '../../../src/base/telemetry/tracing.js';
 import { rescueAll } from '../../../src/core/queue/attempt/rescue.js';
@@ -106,7 +106,7 @@ describe('without an SDK', () => {
 describe("with the application's SDK", () => {
   const exporter = new InMemorySpanExporter();
   const sdk = new NodeSDK({
-    spanProcessors: [new SimpleSpanProcessor(exporter)],
+    spanProcessors: [new SimpleSpanProcessor({ exporter })],
     autoDetectResources: false,
     metricReaders: [],
     logRecordProcessors: [],

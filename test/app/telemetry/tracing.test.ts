@@ -1,7 +1,7 @@
 /** @isolated It registers a global tracer. */
 import { context, trace } from '@opentelemetry/api';
 import { NodeSDK } from '@opentelemetry/sdk-node';
-import { InMemorySpanExporter, type ReadableSpan, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base';
+import { InMemorySpanExporter, type ReadableSpan, SimpleSpanProcessor } from '@opentelemetry/sdk-trace';
 import type { EventRecord } from '../../../src/app/catalog.js';
 import { startTracing } from '../../../src/app/telemetry/tracing-sdk.js';
 import {
@@ -95,7 +95,7 @@ describe("with the host program's SDK", () => {
   let sdk: NodeSDK;
   beforeAll(() => {
     sdk = new NodeSDK({
-      spanProcessors: [new SimpleSpanProcessor(exporter)],
+      spanProcessors: [new SimpleSpanProcessor({ exporter })],
       autoDetectResources: false,
       metricReaders: [],
       logRecordProcessors: [],

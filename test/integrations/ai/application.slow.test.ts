@@ -26,7 +26,7 @@ it('compiles', () => {
     });
   for (const name of [...REQUIRED_PACKAGES, '@types/node']) link(name, name);
   for (const name of ['ai', '@ai-sdk/anthropic', '@ai-sdk/openai'])
-    link(name, AI_VERSION === 6 ? name : name.replace(/^ai$|^@ai-sdk/, 'ai-7').replace('/', '-'));
+    link(name, AI_VERSION === 7 ? name : name.replace(/^ai$|^@ai-sdk/, 'ai-6').replace('/', '-'));
 
   const compilerOptions = {
     module: 'nodenext',

@@ -4,7 +4,7 @@
  * @isolated It registers a global tracer.
  */
 import { NodeSDK } from '@opentelemetry/sdk-node';
-import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base';
+import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace';
 import { embed, generateText, Output, streamText } from 'ai';
 import * as fc from 'fast-check';
 import { agent, capability } from 'muster';
@@ -285,7 +285,7 @@ describe('prices', () => {
 
 it('records each request to a model as a span of its step, without the messages', async () => {
   const exporter = new InMemorySpanExporter();
-  const spanProcessors = [new SimpleSpanProcessor(exporter)];
+  const spanProcessors = [new SimpleSpanProcessor({ exporter })];
   const sdk = new NodeSDK({ spanProcessors, autoDetectResources: false, metricReaders: [], logRecordProcessors: [] });
   sdk.start();
   fleet.server.next({ status: 529 });

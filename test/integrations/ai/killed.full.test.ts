@@ -1,5 +1,5 @@
-// A tool loop whose agent is killed after each step, with version 6 of the AI SDK, and in a project that has installed
-// version 7 and the OpenAI Agents SDK.
+// A tool loop whose agent is killed after each step, with version 7 of the AI SDK, and in a project that has installed
+// version 6 and the OpenAI Agents SDK.
 import { type ChildProcess, execFile, fork, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -20,9 +20,9 @@ const project = mkdtempSync(join(tmpdir(), 'muster-ai-'));
 afterAll(() => rmSync(project, { recursive: true, force: true }));
 
 const PACKAGES = [
-  'ai@7.1.27',
-  '@ai-sdk/openai@4.0.127',
-  '@openai/agents@0.18.0',
+  'ai@6.0.359',
+  '@ai-sdk/openai@3.0.151',
+  '@openai/agents@0.20.0',
   '@openai/agents-extensions@0.18.0',
   'zod@4.7.4',
 ];
@@ -37,7 +37,6 @@ function install(): boolean {
   symlinkSync(root, join(project, 'node_modules/muster'));
   for (const file of [
     'test/integrations/ai/loop-agent.mjs',
-    'test/integrations/ai/tool-approval.mjs',
     'test/types/ai.ts',
     'examples',
   ])
@@ -108,9 +107,19 @@ function testKilled(folder: string, how: string): void {
   });
 }
 
-describe('version 6 of the AI SDK', () => testKilled(root, 'ai.stream'));
+describe('version 7 of the AI SDK', () => {
+  for (const how of ['generateText', 'ai.stream']) testKilled(root, how);
 
-describeUnless(!isInstalled && 'no package registry is reachable')('version 7 of the AI SDK', () => {
+  it('fails a task whose loop has ended for toolApproval', async () => {
+    const { stdout } = await promisify(execFile)(process.execPath, ['test/integrations/ai/tool-approval.mjs'], {
+      cwd: root,
+    });
+    const outcomes = ['user-approval NOT_SUPPORTED 0', 'denied completed 0', 'approved completed 1'];
+    expect(stdout.trim().split('\n')).toEqual([...outcomes, ...outcomes]);
+  });
+});
+
+describeUnless(!isInstalled && 'no package registry is reachable')('version 6 of the AI SDK', () => {
   for (const how of ['generateText', 'streamText', '@openai/agents']) testKilled(project, how);
 
   const run = async (...words: string[]): Promise<string> => {
@@ -133,14 +142,6 @@ describeUnless(!isInstalled && 'no package registry is reachable')('version 7 of
     } finally {
       await w.close();
     }
-  });
-
-  it('fails a task whose loop has ended for toolApproval', async () => {
-    const { stdout } = await promisify(execFile)(process.execPath, ['test/integrations/ai/tool-approval.mjs'], {
-      cwd: project,
-    });
-    const outcomes = ['user-approval NOT_SUPPORTED 0', 'denied completed 0', 'approved completed 1'];
-    expect(stdout.trim().split('\n')).toEqual([...outcomes, ...outcomes]);
   });
 
   it('accepts the types of durable models and tools', () => {

@@ -439,7 +439,7 @@ describe('a sub-agent', () => {
   });
 });
 
-itUnless(AI_VERSION !== 7 && 'only in the project ai-7')('passes the further chunks of version 7', async () => {
+itUnless(AI_VERSION !== 7 && 'not in the project ai-6')('passes the further chunks of version 7', async () => {
   const chunks = [
     { type: 'custom', kind: 'openai.compaction' },
     { type: 'reasoning-file', mediaType: 'image/png', url: 'data:,' },

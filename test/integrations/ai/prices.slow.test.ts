@@ -1,5 +1,5 @@
 // A call is charged for what its response reports. The expected amounts use the providers' list prices.
-import { waitForUpdate } from '@pydantic/genai-prices';
+import { calcPrice, waitForUpdate } from '@pydantic/genai-prices';
 import { generateText, streamText } from 'ai';
 import * as fc from 'fast-check';
 import type { Model, ModelOptions } from 'muster/ai';
@@ -109,6 +109,19 @@ describe.each([false, true])('stream: %s', (stream) => {
     expect(await usd({ 'gpt-4o-mini': { input: 7, output: 7 } })).toBe(7);
     expect(await usd({ 'gpt-4o-2024-08-06': { input: 8, output: 8 } })).toBe(8);
   });
+});
+
+it('charges every rate of fast mode that the price data has', async () => {
+  const { models } = (await waitForUpdate())!.find(({ id }) => id === 'anthropic')!;
+  const fast = models.filter(({ price_variants }) => price_variants?.some(({ when }) => when.speed === 'fast'));
+  expect(fast).not.toEqual([]);
+  const usage = { input_tokens: 9000, cache_read_tokens: 3000, cache_write_tokens: 2000, output_tokens: 1000 };
+  const tokens = { input: 9000, cacheRead: 3000, cacheWrite: 2000, output: 1000 };
+  for (const { id } of fast) {
+    const listed = calcPrice(usage, id, { providerId: 'anthropic', priceContext: { speed: 'fast' } })!;
+    const pricing = pricingOf({ provider: 'anthropic', modelId: id }, undefined, Date.now())!;
+    expect(pricing(tokens, { speed: 'fast' })).toBeCloseTo(listed.total_price, 8);
+  }
 });
 
 describe('a service', () => {

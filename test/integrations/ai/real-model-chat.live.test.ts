@@ -68,7 +68,7 @@ describeWithModel('the chat template with a real model', () => {
     project = join(aFolder(), 'chat');
     await run(root, `node bin/muster.cjs init chat '${project}'`);
     writeFileSync(join(project, 'lib/login.ts'), LOGIN);
-    await run(project, `${INSTALL} @ai-sdk/openai-compatible@3.0.103 && npm run build`);
+    await run(project, `${INSTALL} @ai-sdk/openai-compatible@3.0.112 && npm run build`);
     writeFileSync(join(project, 'agent/index.ts'), AGENT);
     const web = start(project, 'npm start', w.settings);
     await Promise.all([startAgent(), web.printed(/Ready/)]);

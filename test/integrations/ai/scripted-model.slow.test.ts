@@ -1,6 +1,6 @@
 // The scripted model and ManualWorld.approval() of muster/testing, as the test of an application uses them.
 import { generateText, stepCountIs, streamText, tool } from 'ai';
-import type { LanguageModel as LanguageModel7 } from 'ai-7' with { 'resolution-mode': 'import' };
+import type { LanguageModel as LanguageModel6 } from 'ai-6';
 import { agent, type Flow, type RunningAgent, type SubmitOptions, workflow } from 'muster';
 import { durable } from 'muster/ai';
 import { ManualWorld, type ScriptedModel, scriptedModel } from 'muster/testing';
@@ -12,7 +12,7 @@ const callsRefund = { toolCalls: [{ name: 'refund', input: { usd: 25 } }] };
 describe('scriptedModel()', () => {
   it('streams reasoning and text word by word', async () => {
     const model = scriptedModel([{ reasoning: 'Be kind.', text: 'Hello  there,\nAnn' }]);
-    const result = streamText({ model: model satisfies LanguageModel7, prompt: 'Hi' });
+    const result = streamText({ model: model satisfies LanguageModel6, prompt: 'Hi' });
     const words = [];
     for await (const word of result.textStream) words.push(word);
     expect(words).toEqual(['Hello  ', 'there,\n', 'Ann']);

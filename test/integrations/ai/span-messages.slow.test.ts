@@ -4,7 +4,7 @@
  * @isolated It registers a global tracer.
  */
 import { NodeSDK } from '@opentelemetry/sdk-node';
-import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base';
+import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace';
 import { generateText, type ModelMessage, streamText } from 'ai';
 import type { Durable } from 'muster/ai';
 import { PRICES, useFleet } from './fleet.js';
@@ -12,7 +12,7 @@ import { PRICES, useFleet } from './fleet.js';
 const KEY = 'only-known-by-its-value';
 const fleet = useFleet({ MUSTER_TRACE_PROMPTS: 'on', MUSTER_LLM_KEY: KEY });
 const exporter = new InMemorySpanExporter();
-const spanProcessors = [new SimpleSpanProcessor(exporter)];
+const spanProcessors = [new SimpleSpanProcessor({ exporter })];
 const sdk = new NodeSDK({ spanProcessors, autoDetectResources: false, metricReaders: [], logRecordProcessors: [] });
 beforeAll(() => sdk.start());
 beforeEach(() => exporter.reset());

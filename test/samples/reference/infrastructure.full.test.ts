@@ -141,6 +141,17 @@ it('checks every file of a site, and what every page loads', async () => {
   expect(problems.map(({ kind, path }) => `${kind} ${path}`)).toEqual(['missing /z.txt', 'broken_link /59.png']);
 });
 
+it.each([
+  ['<link rel=stylesheet href=a.css><SCRIPT SRC=b.js></SCRIPT>', ['/a.css', '/b.js']],
+  [`<img alt="1 > 0" src="it's&amp;.png">`, ["/it's&.png"]],
+  ['<base href=/static/><noscript><img src=a.png></noscript>', ['/static/a.png']],
+  ['<link rel=canonical href=/shop><textarea><img src="a.png"></textarea><template><img src="b.png"></template>', []],
+])('reads %s as a browser does', async (page, paths) => {
+  const { site } = await deploy({ repo: await aRepository({ 'index.html': page }), head: 'main' });
+  const { problems } = await checkSite({ site }, await aContext());
+  expect(problems.map(({ path }) => path)).toEqual(paths);
+});
+
 describe('after other tasks', () => {
   const page = { name: 'api/a.js.md' };
   const written = async () => {

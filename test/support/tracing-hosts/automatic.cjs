@@ -1,5 +1,7 @@
 // The preload of an application with OpenTelemetry's automatic instrumentation. hostOptions() sets its variables.
-const { requireHost } = require('./install.cjs');
+const { requireHost, sharePinnedApi } = require('./install.cjs');
+
+sharePinnedApi();
 
 const { OTEL_EXPORTER_OTLP_ENDPOINT: collector, OTEL_NODE_RESOURCE_DETECTORS: detectors } = process.env;
 // The defaults would contact port 4318 and the metadata services of clouds.

@@ -10,7 +10,7 @@ export const { installHosts, installNewestHosts, requireHost } = require('./inst
 export const HOSTS = ['none', 'automatic', 'sentry'] as const;
 export type Host = (typeof HOSTS)[number];
 
-/** 'pinned': those of the lock file, with Sentry 10. */
+/** 'pinned': those of the lock file, with OpenTelemetry 2 and Sentry 10. */
 export type Versions = 'pinned' | 'newest';
 
 export interface HostOptions {

@@ -23,7 +23,18 @@ const installNewestHosts = () =>
 /** Loads a package of the hosts. They have their own copy of the OpenTelemetry API, as an application may. */
 const requireHost = createRequire(join(process.env.TRACING_HOSTS ?? PINNED, 'package.json'));
 
-module.exports = { installHosts, installNewestHosts, requireHost };
+/**
+ * The pinned hosts have an earlier API than the checkout, so neither would see the other. An installed Muster uses the
+ * application's copy, and this makes the checkout do the same.
+ */
+function sharePinnedApi() {
+  if (process.env.TRACING_HOSTS !== PINNED) return;
+  const api = '@opentelemetry/api';
+  requireHost(api);
+  require.cache[require.resolve(api)] = require.cache[requireHost.resolve(api)];
+}
+
+module.exports = { installHosts, installNewestHosts, requireHost, sharePinnedApi };
 
 if (require.main === module) {
   installHosts();

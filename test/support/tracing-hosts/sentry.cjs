@@ -1,5 +1,7 @@
 // The preload of an application with Sentry. It reports only errors, unless SENTRY_TRACES_SAMPLE_RATE is set.
-const { requireHost } = require('./install.cjs');
+const { requireHost, sharePinnedApi } = require('./install.cjs');
+
+sharePinnedApi();
 
 const { SENTRY_DSN: dsn, SENTRY_TRACES_SAMPLE_RATE: rate } = process.env;
 // Sentry instruments libraries only if the rate is among the options.

@@ -8,7 +8,7 @@ import net from 'node:net';
 import { context } from '@opentelemetry/api';
 import { isTracingSuppressed } from '@opentelemetry/core';
 import { NodeSDK } from '@opentelemetry/sdk-node';
-import { NoopSpanProcessor } from '@opentelemetry/sdk-trace-base';
+import { NoopSpanProcessor } from '@opentelemetry/sdk-trace';
 import { dial } from '../../../../src/base/bus/dial.js';
 import { consumeUntraced, hideChannel } from '../../../../src/base/bus/untraced-channel.js';
 import { untraced } from '../../../../src/base/telemetry/untraced.js';

@@ -1,12 +1,12 @@
 /** @isolated It registers a global tracer. */
 import { trace } from '@opentelemetry/api';
 import { NodeSDK } from '@opentelemetry/sdk-node';
-import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base';
+import { InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace';
 import { agent, capability } from '../../../../src/index.js';
 import { VirtualFleet } from '../../../support/virtual-fleet.js';
 
 const exporter = new InMemorySpanExporter();
-const sdk = new NodeSDK({ spanProcessors: [new SimpleSpanProcessor(exporter)], autoDetectResources: false });
+const sdk = new NodeSDK({ spanProcessors: [new SimpleSpanProcessor({ exporter })], autoDetectResources: false });
 beforeAll(() => sdk.start());
 beforeEach(() => exporter.reset());
 afterAll(() => sdk.shutdown());
