@@ -1,10 +1,9 @@
-import type { OpenAIProvider } from '@ai-sdk/openai';
-import { generateText } from 'ai';
+import { generateText, type LanguageModel } from 'ai';
 import { capability, workflow } from 'muster';
-import { durable } from 'muster/ai';
+import { durable, type Model } from 'muster/ai';
 import { z } from 'zod';
 
-export const flexSummaries = (model: ReturnType<OpenAIProvider>) =>
+export const flexSummaries = (model: Extract<LanguageModel, Model>) =>
   workflow(capability('summarize', { input: z.string() }), async (prompt, flow) => {
     const { text } = await generateText({
       model: durable(flow).model(model, { key: 'summary' }),

@@ -1,7 +1,7 @@
 // Never run, only checked by `tsc`. The generic types that 86961799 added, which the recording of types cannot compare.
 import { createMCPClient } from '@ai-sdk/mcp';
 import { openai } from '@ai-sdk/openai';
-import { type ChatTransport, convertToModelMessages, embed, streamText, type UIMessage } from 'ai';
+import { type ChatTransport, convertToModelMessages, embed, streamText, type Tool, type UIMessage } from 'ai';
 import { agent, type Flow } from 'muster';
 import { durable } from 'muster/ai';
 import { type Answering, type ChatTurn, chat, chatHandler } from 'muster/chat';
@@ -31,7 +31,7 @@ export function useTransport(page: FollowedChat<Message>): ChatTransport<Message
 export const useEmbeddings = async (flow: Flow): Promise<number[]> =>
   (await embed({ model: durable(flow).embeddingModel(openai.embedding('small')), value: 'Hi' })).embedding;
 
-export async function useMcpTools(flow: Flow, url: string): Promise<string | undefined> {
+export async function useMcpTools(flow: Flow, url: string): Promise<Tool['description']> {
   const ai = durable(flow);
   const tools = await ai.mcpTools('shop', () => createMCPClient({ transport: { type: 'http', url } }));
   return ai.tools(tools).search?.description;

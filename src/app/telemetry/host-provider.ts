@@ -16,7 +16,9 @@ import type { SharedTracer, SpanStarter } from '../../base/telemetry/tracing.js'
 
 /** The caller loads it, because it is not needed if the host already exports everything. */
 type Sdk = typeof import('@opentelemetry/sdk-trace');
-export type ProviderConfig = Required<Pick<TracerProviderOptions, 'resource' | 'sampler' | 'spanLimits' | 'spanProcessors'>>;
+export type ProviderConfig = Required<
+  Pick<TracerProviderOptions, 'resource' | 'sampler' | 'spanLimits' | 'spanProcessors'>
+>;
 
 const { version } = require('../../../package.json') as { version: string };
 

@@ -36,7 +36,8 @@ export function propagatorOf({ core, B3Propagator, B3InjectEncoding }: Sdk): Tex
   const names = core.getStringListFromEnv('OTEL_PROPAGATORS') ?? ['tracecontext', 'baggage'];
   if (names.includes('none')) return new core.CompositePropagator();
   for (const name of names)
-    if (!known.has(name)) warnOnce(`${name} in OTEL_PROPAGATORS is ignored. Next: use ${[...known.keys()].join(', ')} or none`);
+    if (!known.has(name))
+      warnOnce(`${name} in OTEL_PROPAGATORS is ignored. Next: use ${[...known.keys()].join(', ')} or none`);
   return new core.CompositePropagator({ propagators: names.flatMap((name) => known.get(name) ?? []) });
 }
 

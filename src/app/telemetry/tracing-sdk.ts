@@ -129,7 +129,12 @@ function startExporting(
     counted(kind === 'otlp' ? otlpExporter(settings, agents) : jaegerExporter(url), losses),
   );
   const spanProcessors = exporters.map((exporter) => batching(sdk.trace, exporter, losses, batchesOf(sdk)));
-  const config = { resource: resourceOf(options, settings), sampler: samplerOf(sampling), spanLimits: spanLimitsOf(sdk), spanProcessors };
+  const config = {
+    resource: resourceOf(options, settings),
+    sampler: samplerOf(sampling),
+    spanLimits: spanLimitsOf(sdk),
+    spanProcessors,
+  };
   if (host !== undefined) shareTracer(besideHost(host, sdk.trace, config, isSameCollector));
   else if (!register(config, sampling)) return undefined;
 
@@ -193,7 +198,9 @@ function resourceOf({ serviceName, attributes }: TracingOptions, settings: OtelS
       .merge(resourceFromAttributes({ 'service.name': serviceName, ...attributes }))
       // Not the process detector: it would send the command line, which may contain secrets.
       .merge(detectResources({ detectors: [resourceAttributesEnvDetector] }))
-      .merge(resourceFromAttributes({ 'service.name': settings.OTEL_SERVICE_NAME ?? fromEnvironment('OTEL_SERVICE_NAME') }))
+      .merge(
+        resourceFromAttributes({ 'service.name': settings.OTEL_SERVICE_NAME ?? fromEnvironment('OTEL_SERVICE_NAME') }),
+      )
   );
 }
 

@@ -38,8 +38,11 @@ export interface ModelEntry<M extends Model = Model> extends ProviderOptions {
   readonly complexity?: Complexity;
 }
 
+/** Each provider types its own options, so the models of a list share only their version of the interface. */
+type Alike<M extends Model> = M | NoInfer<Pick<M, keyof Model>>;
+
 /** The first argument of ai.model(): a model, or a list of at most ten. */
-export type Models<M extends Model = Model> = M | readonly (M | ModelEntry<M>)[];
+export type Models<M extends Model = Model> = M | readonly (Alike<M> | ModelEntry<Alike<M>>)[];
 
 /** The options of ai.model() that apply inside the step. */
 export interface CallOptions extends ProviderOptions {

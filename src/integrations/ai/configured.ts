@@ -4,10 +4,10 @@ import type { Config } from '../../base/process/config.js';
 import { loadError } from '../../base/process/packages.js';
 import { actualUrls } from './failure-text.js';
 import type { Price } from './prices.js';
+import type { Model } from './protocol.js';
 
 type Anthropic = typeof import('@ai-sdk/anthropic');
 type Compatible = typeof import('@ai-sdk/openai-compatible');
-export type ConfiguredModel = ReturnType<ReturnType<Compatible['createOpenAICompatible']>['chatModel']>;
 
 /** How long Node's fetch() waits for a silent server, whatever its signal says. */
 const FETCH_TIMEOUT_MS = 300_000;
@@ -21,7 +21,7 @@ const PATIENT = {
 };
 
 /** undefined if no model is configured. `timeoutMs` limits each request. Throws PACKAGE_MISSING. */
-export function configuredModel(config: Config, timeoutMs: number): ConfiguredModel | undefined {
+export function configuredModel(config: Config, timeoutMs: number): Model | undefined {
   const { MUSTER_LLM_URL: url, MUSTER_LLM_KEY: apiKey, MUSTER_LLM_MODEL: name } = config;
   if (url === undefined || name === undefined) return undefined;
   const model = modelAt(url, apiKey, name, timeoutMs);
@@ -29,7 +29,7 @@ export function configuredModel(config: Config, timeoutMs: number): ConfiguredMo
   return model;
 }
 
-function modelAt(url: string, apiKey: string | undefined, name: string, timeoutMs: number): ConfiguredModel {
+function modelAt(url: string, apiKey: string | undefined, name: string, timeoutMs: number): Model {
   const { pathname, hostname, origin: baseURL } = new URL(url);
   // The setting is the full URL, so the URL that the provider builds is ignored.
   const post = (init: RequestInit = {}): Promise<Response> =>

@@ -284,7 +284,10 @@ it('applies the standard variables for limits', async () => {
   process.env.OTEL_ATTRIBUTE_VALUE_LENGTH_LIMIT = '3';
   const tracing = await startTracing({ mode: 'jaeger', serviceName: 'x', jaegerEndpoint: jaegerEndpoint() });
   delete process.env.OTEL_ATTRIBUTE_VALUE_LENGTH_LIMIT;
-  trace.getTracer('shop').startSpan('order', { attributes: { city: 'Lisbon' } }).end();
+  trace
+    .getTracer('shop')
+    .startSpan('order', { attributes: { city: 'Lisbon' } })
+    .end();
   await tracing.shutdown();
   expect(collector.jaegerSpans().find(({ name }) => name === 'order')!.tags).toMatchObject({ city: 'Lis' });
 });

@@ -62,6 +62,17 @@ export async function typedHistory(flow: Flow): Promise<ChatMessage[]> {
   return messages;
 }
 
+export const withFallbacks = (flow: Flow) => [
+  generateText({
+    model: durable(flow).model([{ model: openai.chat('gpt-5') }, { model: anthropic('claude-opus-5'), limit: 'a' }]),
+    prompt: 'Hi',
+  }),
+  generateText({
+    model: durable(flow).model([openai('gpt-5'), { model: anthropic('claude-opus-5'), complexity: 'high' }]),
+    prompt: 'Hi',
+  }),
+];
+
 export const once = (context: Context): Promise<UIMessage[]> => context.once('history', () => load('a'));
 
 const triage = capability('triage', { input: z.string(), output: z.number() }).handle(async (prompt, context) => {

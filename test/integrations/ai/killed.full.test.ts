@@ -35,11 +35,7 @@ function install(): boolean {
   if (status !== 0 && /ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ETIMEDOUT|ENETUNREACH/.test(stderr)) return false;
   if (status !== 0) throw new Error(stderr);
   symlinkSync(root, join(project, 'node_modules/muster'));
-  for (const file of [
-    'test/integrations/ai/loop-agent.mjs',
-    'test/types/ai.ts',
-    'examples',
-  ])
+  for (const file of ['test/integrations/ai/loop-agent.mjs', 'test/types/ai.ts', 'examples'])
     cpSync(join(root, file), join(project, file), { recursive: true });
   return true;
 }

@@ -156,7 +156,10 @@ it.each(['chat/completions', 'messages'])('a failed call shows the path of MUSTE
   const url = `${fleet.server.url}/${path}`;
   const config = { ...fleet.client.instance.config, MUSTER_LLM_URL: `${url}?code=hunter2`, MUSTER_LLM_MODEL: 'small' };
   fleet.server.next({ status: 404 });
-  const { error } = await fleet.run(ask(configuredModel(config, 60_000)!));
+  const request = { prompt: [{ role: 'user', content: [{ type: 'text', text: 'Hello' }] }] };
+  const { error } = await fleet.run(async (ai) =>
+    ai.model(configuredModel(config, 60_000)!).doGenerate(request as never),
+  );
   expect(error!.message).toContain(`(HTTP 404 from ${url})`);
 });
 

@@ -377,7 +377,7 @@ describe('a loop inside a step', () => {
     const [pay, save] = [jest.fn(), jest.fn().mockRejectedValueOnce(new Error('busy'))];
     await failsOnce((flow) => {
       const tools = durable(flow).tools({ pay: toolOf(pay) });
-      const act = async () => save(await tools.pay.execute!({}, { toolCallId: 'own', messages: [] }));
+      const act = async () => save(await tools.pay.execute!({}, { toolCallId: 'own', messages: [], context: {} }));
       return flow.step('direct', act, { retry: { base_ms: 10, cap_ms: 10 } });
     });
     expect([pay.mock.calls.length, save.mock.calls.length]).toEqual([1, 2]);

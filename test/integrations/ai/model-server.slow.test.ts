@@ -101,7 +101,12 @@ describe.each(['chat', 'responses', 'messages'] as const)('%s', (protocol) => {
 
     it('runs a tool loop of the AI SDK', async () => {
       const settings = { baseURL: server.url, apiKey };
-      const model = protocol === 'messages' ? createAnthropic(settings)('m') : createOpenAI(settings)[protocol]('m');
+      const openai = createOpenAI(settings);
+      const model = {
+        messages: createAnthropic(settings)('m'),
+        chat: openai.chat('m'),
+        responses: openai.responses('m'),
+      }[protocol];
       server.reset(({ toolResults: [found] }) =>
         found ? `It is ${found}` : { toolCalls: [{ name: 'look', input: {} }] },
       );

@@ -103,7 +103,8 @@ describe('in a task', () => {
     const respond = jest.fn(() => responseOf(vector(name), before));
     const failing = compatible(settings(respond));
     const { specificationVersion } = failing;
-    const models = hasFallback ? [failing, { ...scripted(() => 'fallback'), specificationVersion }] : [failing];
+    const fallback = { ...scripted(() => 'fallback'), specificationVersion } as never;
+    const models = hasFallback ? [failing, fallback] : [failing];
     await offer(
       workflow('ask', async (_, flow) => {
         const retry = { max_attempts: 2, max_rate_limited: 3 };
@@ -197,7 +198,11 @@ describe('in a task', () => {
     ],
   ] as const)('a stream of the %s protocol that ends cleanly in the middle falls back', async (protocol, events) => {
     const { openai, anthropic } = providers(() => events);
-    const model = protocol === 'messages' ? anthropic('claude-haiku-4-5') : openai[protocol]('gpt-4o');
+    const model = {
+      messages: anthropic('claude-haiku-4-5'),
+      chat: openai.chat('gpt-4o'),
+      responses: openai.responses('gpt-4o'),
+    }[protocol];
     expect((await withFallback(model, true)).text).toBe('fallback');
   });
 

@@ -43,7 +43,9 @@ function office() {
     if (kind === 'loop') return ask(ai.tools({ book }));
     if (kind === 'sub-agent') return ask(ai.tools({}, { capabilities: [clerk] }));
     if (kind === 'direct call')
-      return ((await ai.tools({ book }).book.execute!({ what }, { toolCallId: what, messages: [] })) as Date).getTime();
+      return (
+        (await ai.tools({ book }).book.execute!({ what }, { toolCallId: what, messages: [], context: {} })) as Date
+      ).getTime();
     const { text } = await ask();
     return expect(await flow.step(what, () => act({ what }) && text)).toBe(text);
   }
