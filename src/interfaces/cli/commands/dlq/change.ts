@@ -135,9 +135,11 @@ function printPlan(output: Output, plan: readonly PlannedLetter[], filter: Lette
 function nextStep({ stopped, canary }: ReplayReport): string {
   if (stopped !== 'canary') return 'run it again for the rest';
   if (canary === undefined) return "remove the cause of the refusals; 'muster dlq edit' takes the same filters";
-  return canary.failed
+  if (canary.failed === 0)
+    return "find out with 'muster status' why the canaries have not finished, or allow more time with --canary-timeout";
+  return canary.completed === 0
     ? "the rest would probably fail too, so fix the cause that 'muster dlq groups' shows before you replay again"
-    : "find out with 'muster status' why the canaries have not finished, or allow more time with --canary-timeout";
+    : "some canaries completed, so the rest may complete too. See with 'muster dlq groups' why the others died, and replay again without --canary, or with a filter that leaves them out";
 }
 
 export function replayText(report: ReplayReport): string[] {
