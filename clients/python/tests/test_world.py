@@ -6,6 +6,7 @@ import subprocess
 import sys
 import threading
 import weakref
+from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any
 
@@ -370,3 +371,27 @@ def test_keys_keep_their_order_or_are_refused(muster_world: World, way: str) -> 
     else:
         with pytest.raises(TaskFailed, match="would sort the integer keys"):
             muster_world.result(task)
+
+
+@dataclass
+class Scan:
+    found: int
+
+
+def test_a_handler_reads_the_given_result_of_a_dependency(muster_world: World) -> None:
+    upgrader = Agent("upgrader")
+
+    @upgrader.capability
+    def upgrade(key: str, context: SyncContext) -> int:
+        return context.dependency(key, Scan).found
+
+    def result(key: str, scan: object) -> Any:
+        return muster_world.result(muster_world.submit("upgrade", {"key": key}, dependencies={"scan": scan}))
+
+    muster_world.start(upgrader)
+    assert result("scan", Scan(2)) == 2
+    with pytest.raises(TaskFailed, match="dependency 'scan' is invalid: found"):
+        result("scan", {"found": "two"})
+    with pytest.raises(TaskFailed, match="no such dependency; it depends on 'scan'") as failed:
+        result("sacn", Scan(2))
+    assert failed.value.details["error"]["code"] == "NO_DEPENDENCY_RESULT"

@@ -23,6 +23,7 @@ import { acquiredBy, readBy, strictest, type Untrusted, untrustedFrom } from '..
 import { chainText, guardOf } from '../queue/task/untrusted/rules.js';
 import type { requestSteps } from '../workflows/engine/request-steps.js';
 import type { Context, Log } from './attempt/context.js';
+import { unknownKey } from './attempt/dependencies.js';
 import type { Offer } from './capability.js';
 import { Directory } from './workspace/directory.js';
 
@@ -215,6 +216,10 @@ export class RequestContext implements Context {
 
   readonly markUntrusted = async (source: string): Promise<void> =>
     this.acquire(readBy(this.#offer.name, untrustedFrom(String(source))));
+
+  async dependency(key: string): Promise<never> {
+    throw unknownKey(key, []);
+  }
 
   async dependencies(): Promise<Record<string, unknown>> {
     return {};

@@ -260,13 +260,13 @@ export class HttpAgents {
     return isDone;
   }
 
-  /** The results of the task's completed dependencies, by key. Rejects with LEASE_LOST. */
-  async dependencies(attempt: AttemptRef): Promise<Readonly<Record<string, unknown>>> {
+  /** The results of the task's completed dependencies, by key. Rejects with LEASE_LOST, and like dependenciesOf(). */
+  async dependencies(attempt: AttemptRef, only?: string): Promise<Readonly<Record<string, unknown>>> {
     const { task } = await this.#held(attempt);
     const { ports, values } = this.#instance;
     const onUntrusted = (mark: Untrusted) => this.markUntrusted(attempt, mark);
-    const deps = { tasks: ports.tasks, values, instance: this.#instance.id };
-    return { ...(await dependenciesOf(deps, task.id, undefined, onUntrusted)) };
+    const deps = { tasks: ports.tasks, values, instance: this.#instance.id, onUntrusted };
+    return { ...(await dependenciesOf(deps, task.id, only)) };
   }
 
   /** Rejects like markUntrusted(). */

@@ -243,12 +243,15 @@ const dependencyResults = operation({
   scope: OF_AGENT,
   summary: 'Get the results of the dependencies of a claimed task',
   params,
-  input: z.strictObject({ token: z.coerce.number().int().min(0) }),
+  input: z.strictObject({
+    token: z.coerce.number().int().min(0),
+    key: z.string().max(256).optional().meta({ description: 'Only this dependency, which must have completed.' }),
+  }),
   output: dependencies,
   answer: 'The results of the completed dependencies, by key.',
-  errors: [...ERRORS, ...VALUE_ERRORS],
+  errors: [...ERRORS, 'NO_DEPENDENCY_RESULT', ...VALUE_ERRORS],
   ofAgent: ({ agent_id: id }) => id,
-  run: ({ client }, given) => httpAgentsOf(client.instance).dependencies(attemptOf(given)),
+  run: ({ client }, given) => httpAgentsOf(client.instance).dependencies(attemptOf(given), given.key),
 });
 
 const ofTask = { task_id: taskId };

@@ -19,12 +19,13 @@ export {
   type ScriptedRequest,
   scriptedModel,
 } from './scripted-model.js';
+export type { AmqpChannel, AmqpMessage, AmqpProperties } from './simulation/amqp-channel.js';
 export { type Violation, violationsOf } from './simulation/check.js';
 export { tell } from './simulation/failure-text.js';
 export { drawFaults, FAULT_KINDS, type Fault, type FaultChoice, type FaultKind } from './simulation/faults.js';
 export type { Self, SimulatedAgent } from './simulation/fleet.js';
 export { digestOf, type Entry, type History } from './simulation/history.js';
-export { ManualWorld } from './simulation/manual-world.js';
+export { type HandlerTrialOptions, ManualWorld } from './simulation/manual-world.js';
 export type { PendingApproval } from './simulation/pending-approval.js';
 export { Chance } from './simulation/seeded-random.js';
 export { shrink } from './simulation/shrink.js';

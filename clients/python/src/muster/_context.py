@@ -8,7 +8,7 @@ import os
 import uuid
 from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager
-from typing import Any
+from typing import Any, overload
 
 from ._attempt import Attempt
 from ._blocking import Blocking, blocking, in_thread
@@ -19,13 +19,14 @@ from ._durable import Durable, SyncDurable
 from ._json import present
 from ._model_calls import drain, graph_halt
 from ._options import Breaker
+from ._schema import schema_of
 from ._signature import Signature
 from ._step_code import running_step
 from ._steps import Steps, current_steps
 from ._time import Duration, seconds
 from ._tracing import headers_of, trace_headers
 from ._transport import Content, segment
-from .errors import Suspended
+from .errors import NoDependencyResult, Suspended
 
 _task_log = logging.getLogger("muster.task")
 _task_log.setLevel(logging.INFO)
@@ -155,10 +156,22 @@ class Context(TaskInfo, Durable):
 
     async def dependencies(self) -> dict[str, Any]:
         """The results of the task's completed dependencies, by key."""
+        return {} if self.requester is not None else await self._dependencies()
+
+    @overload
+    async def dependency[T](self, key: str, returns: type[T]) -> T: ...
+    @overload
+    async def dependency(self, key: str, returns: Any = ...) -> Any: ...
+    async def dependency(self, key: str, returns: Any = Any) -> Any:
+        """The result of one dependency, as the type `returns`. Raises NoDependencyResult, or InvalidInput."""
         if self.requester is not None:
-            return {}
+            raise NoDependencyResult(f"There is no result of '{key}': a request has no dependencies.")
+        result = (await self._dependencies(key=key))[key]
+        return schema_of(returns).parse(result, f"The result of the dependency '{key}'")
+
+    async def _dependencies(self, **query: str) -> dict[str, Any]:
         path = f"{self._attempt.path}/dependencies"
-        return dict(await self._attempt.session.transport.call("GET", path, query={"token": self.token}))
+        return dict(await self._attempt.session.transport.call("GET", path, query={"token": self.token, **query}))
 
     async def spend(self, /, *, model: str | None = None, **used: float) -> dict[str, float]:
         """Reports usage, such as `usd=0.03, tokens=1200`, and returns the remaining budget. Raises BudgetSpent."""
@@ -247,6 +260,14 @@ class SyncContext(TaskInfo, SyncDurable, Blocking[Context]):
     dependencies = blocking(Context.dependencies)
     spend = blocking(Context.spend)
     artifact = blocking(Context.artifact)
+
+    @overload
+    def dependency[T](self, key: str, returns: type[T]) -> T: ...
+    @overload
+    def dependency(self, key: str, returns: Any = ...) -> Any: ...
+    def dependency(self, key: str, returns: Any = Any) -> Any:
+        """See Context.dependency()."""
+        return self._wait(self._inner.dependency(key, returns))
 
     @contextmanager
     def reserve(self, **amounts: float) -> Iterator[SyncReservation]:

@@ -73,6 +73,12 @@ class StepFailed(MusterError):
     code = "STEP_FAILED"
 
 
+class NoDependencyResult(MusterError):
+    """The task has no dependency with this key, or that dependency did not complete."""
+
+    code = "NO_DEPENDENCY_RESULT"
+
+
 class LockHeld(MusterError):
     """The lock did not become free in time."""
 

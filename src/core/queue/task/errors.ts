@@ -21,6 +21,11 @@ export const UnknownDependency = defineError(
   (task: string, dependency: string) =>
     `Task '${task}' depends on '${dependency}', which is not a task of this run. Nothing was stored; use the key of a task in the same run.`,
 );
+export const NoDependencyResult = defineError(
+  'NO_DEPENDENCY_RESULT',
+  { status: 422, retryable: false },
+  (key: string, why: string, next: string) => `There is no result of '${key}': ${why}. Next: ${next}.`,
+);
 export const DuplicateTask = defineError(
   'DUPLICATE_TASK',
   { status: 409, retryable: false, exit: 'usage' },

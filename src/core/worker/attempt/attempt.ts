@@ -50,7 +50,7 @@ import type { Workspace } from '../workspace/workspace.js';
 import type { AttemptBudget } from './budget.js';
 import type { AttemptChunks } from './chunks.js';
 import type { Context, Log } from './context.js';
-import { dependenciesOf } from './dependencies.js';
+import { dependenciesOf, dependencyMethod } from './dependencies.js';
 import { EffectKeys } from './effect-keys.js';
 import { Effects } from './effects.js';
 import { hasEverFailed } from './failure-records.js';
@@ -370,8 +370,15 @@ export class Attempt implements Context, Host {
     return this.#log;
   }
 
-  readonly dependencies = (): Promise<Record<string, unknown>> =>
-    this.gate.pass(() => dependenciesOf(this.#deps, this.id, this.signal, this.readUntrusted));
+  readonly dependencies = (): Promise<Record<string, unknown>> => this.#dependencies();
+
+  readonly dependency = dependencyMethod((key) => this.#dependencies(key));
+
+  #dependencies(only?: string): Promise<Record<string, unknown>> {
+    const { tasks, values, instance } = this.#deps;
+    const reader = { tasks, values, instance, signal: this.signal, onUntrusted: this.readUntrusted };
+    return this.gate.pass(() => dependenciesOf(reader, this.id, only));
+  }
 
   readonly progress: Context['progress'] = (fraction, note) => this.gate.pass(() => this.#progress(fraction, note));
 

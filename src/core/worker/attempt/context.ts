@@ -1,5 +1,6 @@
 // The context that a handler receives: its task, an AbortSignal, a workspace, progress reporting, steps and a client.
 
+import type { z } from 'zod';
 import type { Priority } from '../../../base/priority.js';
 import type { Log } from '../../../base/telemetry/handler-log.js';
 import type { Artifact, ArtifactOptions } from '../../data/artifacts/contract.js';
@@ -82,6 +83,13 @@ export interface Context {
    * are saved with its result, and restored in later attempts. See docs/guides/large-values.md.
    */
   readonly workspace: string;
+  /**
+   * The result of the dependency `key`, checked against the output of a capability, or parsed with a zod schema. Rejects
+   * with NO_DEPENDENCY_RESULT if the task has no such dependency or it did not complete, and with INVALID_INPUT if the
+   * result does not match. Neither error is retried.
+   */
+  dependency<In, Out, H, R>(this: void, key: string, capability: CapabilityContract<In, Out, H, R>): Promise<Out>;
+  dependency<Out = unknown>(this: void, key: string, schema?: z.ZodType<Out>): Promise<Out>;
   /**
    * The results of this task's dependencies, by key. A dependency that did not complete (failure rule 'continue') has
    * no entry.

@@ -6,7 +6,7 @@ import { splitTaskId } from '../../../base/names.js';
 import { mutedWhile } from '../../../base/telemetry/handler-log.js';
 import type { Clock } from '../../../base/time/clock.js';
 import type { Attempt } from '../../worker/attempt/attempt.js';
-import { dependenciesOf } from '../../worker/attempt/dependencies.js';
+import { dependenciesOf, dependencyMethod } from '../../worker/attempt/dependencies.js';
 import { landmarksOf, recordedPauseMs } from '../engine/changes/frontier.js';
 import { Patches } from '../engine/changes/patches.js';
 import { ContextSteps } from '../engine/context-steps.js';
@@ -187,6 +187,7 @@ class Replayer implements Engine {
       'decision',
       'askCaller',
     ] as const;
+    const reader = { tasks: ports.tasks, values, instance: context.holder, signal: context.signal };
     const replaced: Partial<Record<string | symbol, unknown>> = {
       __proto__: null,
       ...Object.fromEntries(names.map((name) => [name, steps[name].bind(steps)])),
@@ -197,7 +198,8 @@ class Replayer implements Engine {
       log: mutedWhile(() => !this.#isOver, context.log),
       id,
       key: splitTaskId(id).key,
-      dependencies: () => dependenciesOf({ tasks: ports.tasks, values, instance: context.holder }, id, context.signal),
+      dependencies: () => dependenciesOf(reader, id),
+      dependency: dependencyMethod((key) => dependenciesOf(reader, id, key)),
       handoffs: () => context.client.handoffs.list(id),
     };
     const proxy = new Proxy(context, { get: (target, name) => replaced[name] ?? Reflect.get(target, name, target) });

@@ -1,16 +1,21 @@
 // Muster in memory, with a clock that the test controls: a month of waiting takes milliseconds.
 
-import { Client, type TaskHandle } from '../../../app/client/client.js';
+import { agent } from '../../../app/agent/define.js';
+import { Client, type SubmitOptions, type TaskHandle } from '../../../app/client/client.js';
 import { Instance } from '../../../app/instance.js';
 import { startManager } from '../../../app/manager/manager.js';
 import { MemoryWorld, portsOf } from '../../../app/memory-stores.js';
 import { isNextTickFake, nextTurn } from '../../../base/async/event-loop.js';
 import { NotSupported, TimedOut } from '../../../base/errors/errors.js';
+import { compact } from '../../../base/objects.js';
 import { isolatedConfig } from '../../../base/process/config.js';
 import { ManualClock } from '../../../base/time/manual-clock.js';
+import { checkOptions } from '../../../base/validation/options.js';
 import { refusePromise } from '../../../base/validation/promises.js';
 import { onWarning } from '../../../core/queue/attempt/warnings.js';
+import { capability, type Offer } from '../../../core/worker/capability.js';
 import { StoredData } from '../stored-data.js';
+import { type AmqpChannel, openChannel } from './amqp-channel.js';
 import { FastForward } from './fast-forward.js';
 import { type PendingApproval, pendingApproval } from './pending-approval.js';
 import { Chance } from './seeded-random.js';
@@ -20,6 +25,14 @@ const HOUR_MS = 3_600_000;
 const MAX_WAIT_MS = 10 * 365 * 24 * HOUR_MS;
 /** A world with a frequent schedule never becomes idle, so the default limit alone would take hours of real time. */
 const MAX_STEPS = 100_000;
+
+/** Completes with the result that a test has chosen for a dependency. */
+const given = capability('test-dependency');
+
+export interface HandlerTrialOptions extends Pick<SubmitOptions, 'labels' | 'tenant' | 'priority' | 'retry'> {
+  /** The results that context.dependency() and context.dependencies() return, by key. */
+  readonly dependencies?: Readonly<Record<string, unknown>>;
+}
 
 /** Muster in memory, on a clock that the test advances. See docs/guides/testing.md. */
 export class ManualWorld {
@@ -31,12 +44,15 @@ export class ManualWorld {
   readonly warnings: string[] = [];
   readonly #time: FastForward;
   readonly #close: () => Promise<void>;
+  readonly #world: MemoryWorld;
+  #trials = 0;
 
   private constructor(clock: ManualClock, world: MemoryWorld, client: Client, close: () => Promise<void>) {
     this.clock = clock;
     this.client = client;
     this.#time = new FastForward(clock, new StoredData(world));
     this.#close = close;
+    this.#world = world;
     onWarning(client.instance.ports.tasks, (warning) => {
       this.warnings.push(warning);
       // The log of a world is silent.
@@ -96,6 +112,47 @@ export class ManualWorld {
     return this.#advanceUntil('ManualWorld.approval()', () => pendingApproval(this.client, id), limitMs);
   }
 
+  /**
+   * Runs one handler or workflow on an agent of its own, advances the clock until its task has ended, and settles like
+   * client.result().
+   */
+  async try(offer: Offer, input?: unknown, options: HandlerTrialOptions = {}): Promise<unknown> {
+    checkOptions('ManualWorld.try', options, {
+      dependencies: true,
+      labels: true,
+      tenant: true,
+      priority: true,
+      retry: true,
+    });
+    const { client } = this;
+    const assignedTo = `trial-${++this.#trials}`;
+    const running = await agent(assignedTo, [
+      offer,
+      given.handle((input) => (input as { result: never }).result),
+    ]).start(client);
+    try {
+      const dependencies: Record<string, TaskHandle> = {};
+      for (const [key, result] of Object.entries(options.dependencies ?? {})) {
+        dependencies[key] = await client.submit(
+          given.name,
+          { result },
+          { assignedTo, ...compact({ tenant: options.tenant }) },
+        );
+        await this.until(client.result(dependencies[key]));
+      }
+      return await this.until(
+        client.result(await client.submit(offer.name, input, { ...options, dependencies, assignedTo })),
+      );
+    } finally {
+      await this.until(running.stop());
+    }
+  }
+
+  /** Opens a channel to the world's broker, for code that publishes with amqplib. Its names have the prefix `muster`. */
+  channel(): AmqpChannel {
+    return openChannel(this.#world.broker);
+  }
+
   async #advanceUntil<T>(subject: string, find: () => T | undefined | Promise<T | undefined>, limitMs?: number) {
     const start = this.clock.now();
     const end = start + (limitMs ?? MAX_WAIT_MS);
@@ -121,6 +178,9 @@ export class ManualWorld {
       await nextTurn();
     }
   }
+
+  /** Resolves after `ms` on the world's clock, and does not advance it. For fakes of services that take time. */
+  readonly sleep = (ms: number): Promise<void> => new Promise((resolve) => this.clock.after(ms, resolve));
 
   /** Closes everything. Stop agents first. */
   close(): Promise<void> {

@@ -5,7 +5,7 @@ import functools
 import inspect
 import math
 import time
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from datetime import datetime
 from typing import Any, Self, overload
@@ -15,6 +15,7 @@ from .._agent import Agent
 from .._attempt import current_attempt
 from .._blocking import Blocking, LoopThread, blocking, in_thread, wait_on
 from .._client import AsyncClient, Client
+from .._json import present
 from .._operating import Approval
 from .._time import Duration, milliseconds, seconds
 from ..errors import InvalidInput, Suspended, WaitTimeout
@@ -27,6 +28,7 @@ _STUCK_AFTER = 2
 _POLL = 0.005
 _SUSPENSION_POLL = 0.05
 _FAKE_CONCURRENCY = 100
+_GIVEN = "test-dependency"
 _STILL_FALSE = "The condition is still false"
 
 
@@ -82,6 +84,16 @@ class AsyncWorld:
             await self.start(agent)
         self._fakes[capability] = respond
         return inputs
+
+    async def submit(
+        self, capability: str, input: object = None, *, dependencies: Mapping[str, object] | None = None
+    ) -> str:
+        """Submits a task whose dependencies have these results, by key, and returns its id."""
+        await self.fake(_GIVEN, lambda given: given["result"])
+        results = dependencies or {}
+        tasks = [{"key": key, "capability": _GIVEN, "parameters": {"result": results[key]}} for key in results]
+        own = present(key="under-test", capability=capability, parameters=input, after=list(results))
+        return (await self.client.submit_run([*tasks, own]))["under-test"]
 
     async def advance(self, by: Duration) -> None:
         """Skips this much time, and returns once the agents have done what became due."""
@@ -270,6 +282,7 @@ class World(Blocking[AsyncWorld]):
 
     start = blocking(AsyncWorld.start)
     fake = blocking(AsyncWorld.fake)
+    submit = blocking(AsyncWorld.submit)
     advance = blocking(AsyncWorld.advance)
     approval = blocking(AsyncWorld.approval)
     crash = blocking(AsyncWorld.crash)
