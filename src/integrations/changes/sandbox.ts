@@ -1,7 +1,7 @@
-// A private world in memory, in which the engine runs workflow code on copies of records.
+// A private world in memory, in which the engine runs code on copies of records and tasks.
 //
-// Invariant: nothing in it reaches a fleet. It has its own stores and queues, ignores the environment, and offers only
-// workflows, whose steps a trial answers (engine/trial.ts).
+// Invariant: nothing in it reaches a fleet. It has its own stores and queues, and ignores the environment. Without
+// `runsSteps` it offers only workflows, whose steps a trial answers (engine/trial.ts).
 
 import { Client } from '../../app/client/client.js';
 import { Instance } from '../../app/instance.js';
@@ -55,8 +55,18 @@ export interface Case extends Trial {
   output?: unknown;
 }
 
+/** What a sandbox needs to run a task of a fleet. */
+export interface TaskCopy {
+  readonly id: string;
+  readonly message: TaskMessage;
+  /** By key. The tasks that these came from do not exist in the sandbox. */
+  readonly dependencies: Readonly<Record<string, TaskOutcome>>;
+}
+
 export interface SandboxOptions {
   readonly concurrency: number;
+  /** Steps run as in a fleet, so there are no cases. */
+  readonly runsSteps?: boolean;
   readonly budget?: Amounts;
 }
 
@@ -64,6 +74,8 @@ export class Sandbox {
   readonly client: Client;
   /** By id: those that are running. */
   readonly cases: Map<string, Case>;
+  /** By id: the dependencies of the copied tasks. */
+  readonly #dependencies = new Map<string, TaskCopy['dependencies']>();
   readonly #instance: Instance;
   readonly #budget: Amounts | undefined;
 
@@ -72,6 +84,9 @@ export class Sandbox {
     this.client = new Client(instance, () => instance.close());
     this.cases = cases;
     this.#budget = budget;
+    const { tasks } = instance.ports;
+    const stored = tasks.dependencies.bind(tasks);
+    tasks.dependencies = async (id) => this.#dependencies.get(id) ?? stored(id);
   }
 
   /** Opens a world for `work`, and discards it afterwards. Resolves to what its tasks have spent. */
@@ -87,9 +102,7 @@ export class Sandbox {
         if (event.event === 'task.submitted') cases.get(event.parent ?? '')?.onSubmitted(event.capability);
       });
     };
-    const ports = { ...portsOf(world, observe), trials: cases };
-    // The tasks that these results came from do not exist here.
-    ports.tasks.dependencies = async (id) => outcomesOf(cases.get(id)?.record.dependencies ?? {});
+    const ports = { ...portsOf(world, observe), ...(!options.runsSteps && { trials: cases }) };
     const instance = await Instance.open(ports, config, 'sandbox');
     const sandbox = new Sandbox(instance, cases, budget);
     try {
@@ -118,10 +131,10 @@ export class Sandbox {
     this.cases.set(record.id, trial);
     try {
       if (from === 'history') await this.#copyHistory(record);
-      await this.#submit(record);
+      await this.submit(copyOf(record));
     } catch (error) {
       failed(error);
-      this.cases.delete(record.id);
+      this.#forget(record.id);
       return;
     }
     // The task may die before its code runs, such as under a spent budget.
@@ -138,7 +151,12 @@ export class Sandbox {
     over.abort();
     await died;
     await client.cancel(record.id);
-    this.cases.delete(record.id);
+    this.#forget(record.id);
+  }
+
+  #forget(id: string): void {
+    this.cases.delete(id);
+    this.#dependencies.delete(id);
   }
 
   /**
@@ -162,19 +180,11 @@ export class Sandbox {
     if (outcome === 'full') throw WorkflowFull(id, MAX_HISTORY);
   }
 
-  /** Under the id of the record, since the code may have put it into a prompt or the name of a step. */
-  async #submit({ id, type, input, labels, tenant, untrusted, defaults = '0.2' }: WorkflowRecord): Promise<void> {
+  /** Under the id of the original, since the code may have put it into a prompt or the name of a step. */
+  async submit({ id, message: copied, dependencies }: TaskCopy): Promise<void> {
     const { taskCommands, values, config } = this.#instance;
-    const lineage = { root: ROOT, parent: ROOT, hops: 1, ...(this.#budget && { budgeted: true }) };
-    const message = {
-      capability: type,
-      parameters: input,
-      labels,
-      tenant,
-      untrusted,
-      defaults,
-      ...lineage,
-    } as TaskMessage;
+    const message = { ...copied, root: ROOT, parent: ROOT, hops: 1, ...(this.#budget && { budgeted: true }) };
+    this.#dependencies.set(id, dependencies);
     const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD };
     let task = prepareForeign(id, message, TRACEPARENT, { maxPayload: Number.POSITIVE_INFINITY }, POLICIES);
     if (oversize(task, limits) !== undefined) task = await withInputOffloaded({ values, limits }, task, ROOT);
@@ -187,5 +197,19 @@ function withoutOutsideData(entry: Entry): Entry {
   return 'files' in entry || 'emitted' in entry ? ({ ...entry, files: undefined, emitted: undefined } as never) : entry;
 }
 
-const outcomesOf = (results: Readonly<Record<string, unknown>>): Record<string, TaskOutcome> =>
-  mapValues(results, (output) => ({ status: 'completed', output }) as never);
+function copyOf({
+  id,
+  type,
+  input,
+  labels,
+  tenant,
+  untrusted,
+  defaults = '0.2',
+  dependencies = {},
+}: WorkflowRecord): TaskCopy {
+  return {
+    id,
+    message: { capability: type, parameters: input, labels, tenant, untrusted, defaults } as TaskMessage,
+    dependencies: mapValues(dependencies, (output) => ({ status: 'completed', output }) as never),
+  };
+}

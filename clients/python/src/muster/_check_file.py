@@ -1,4 +1,4 @@
-"""The process in which `muster workflow check` runs a Python file; see python-check.ts in the CLI."""
+"""The process in which `muster workflow check` and `task try` run a Python file; see python-check.ts in the CLI."""
 
 import importlib
 import importlib.util
@@ -38,15 +38,18 @@ def main() -> None:
         print(json.dumps(response), file=responses, flush=True)
         return json.loads(received.get())
 
-    file = Path(sys.argv[1])
+    file, purpose = Path(sys.argv[1]), sys.argv[2]
     sys.argv = [str(file)]
     with _settings.redirected(NOWHERE):
         try:
-            workflows = workflows_of(_agents_in(file))
+            agents = _agents_in(file)
+            workflows = workflows_of(agents) if purpose == "check" else {}
         except BaseException as error:
             exchange({"problem": _shown(error)})
         else:
-            offer(workflows, exchange, exchange({"workflows": versions_of(workflows)}))
+            every = {name: each for agent in agents for name, each in agent._offers.items()}
+            offers = workflows if purpose == "check" else every
+            offer(offers, exchange, exchange({"workflows": versions_of(workflows), "capabilities": list(offers)}))
 
 
 def _read(messages: TextIO, received: queue.SimpleQueue[str]) -> None:

@@ -8,7 +8,7 @@ export const EXITS = {
   failed: {
     code: 1,
     meaning:
-      'The work failed: the task is dead or cancelled, the run failed, or the agent replied with an error. `dlq import`: lines were skipped. `task cancel`, `task move` and `task run-now` with filters: some tasks could not be reached. `tenant export` and `tenant erase`: some data could not be reached. `doctor`: there are warnings. `audit`: there was drift, repaired or not. `health`: the process is unhealthy or does not respond. `workflow check`: the code is not safe to deploy. `workflow rehearse`: a threshold failed, or nothing could be rehearsed.',
+      'The work failed: the task is dead or cancelled, the run failed, or the agent replied with an error. `dlq import`: lines were skipped. `task cancel`, `task move` and `task run-now` with filters: some tasks could not be reached. `tenant export` and `tenant erase`: some data could not be reached. `doctor`: there are warnings. `audit`: there was drift, repaired or not. `health`: the process is unhealthy or does not respond. `task try`: the code failed, or keeps waiting. `workflow check`: the code is not safe to deploy. `workflow rehearse`: a threshold failed, or nothing could be rehearsed.',
   },
   usage: { code: 2, meaning: 'Invalid usage, input or settings. Nothing was done.' },
   notFound: {

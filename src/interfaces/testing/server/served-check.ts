@@ -56,11 +56,12 @@ export async function checkRemote(
   });
 }
 
-async function serve(
+/** `onStuck`: called if no workflow takes a turn for a minute. */
+export async function serve(
   { client, cases }: Sandbox,
   concurrency: number,
-  remote: RemoteWorkflows,
-  onStuck: () => void,
+  remote: Pick<RemoteWorkflows, 'offer'>,
+  onStuck: () => void = () => undefined,
 ): ReturnType<Code['start']> {
   const { ports, config, emitter } = client.instance;
   const { apiKeys: store, journal, clock, names, tasks } = ports;

@@ -87,6 +87,18 @@ export function registerTasks(program: Command): void {
     .option('--tenant <name>', 'the tenant whose message id or idempotency key is meant')
     .runs(module, 'taskWhy');
   task
+    .command('try')
+    .summary('run a stored task on local code, and change nothing in the installation')
+    .description(
+      "run a stored task once on a file's code, in memory, with its input and its dependencies' results; exit 1 if it fails or keeps waiting. Nothing changes in the installation, but the code's calls to other services are real",
+    )
+    .argument('<id>', 'a task, or the id of its message or its idempotency key')
+    .argument('<file>', "the code, as for 'muster agent run', or a Python file with an Agent")
+    .option('--approve', 'give every approval that the code requests')
+    .option('--tenant <name>', 'the tenant whose message id or idempotency key is meant')
+    .option('--python <path>', 'the interpreter for a Python file (default: the virtual environment, or python3)')
+    .runs(() => import('./try.js'), 'taskTry');
+  task
     .command('logs')
     .argument('<id>', 'a task, or a run')
     .description('print the lines that the handler of a task has logged')

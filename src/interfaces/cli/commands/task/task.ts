@@ -119,7 +119,12 @@ function row(task: Task, nowMs: number): string[] {
 }
 
 /** The id of a task or run always means that work. Any other word may be a source id. Rejects with ID_AMBIGUOUS. */
-async function idMeantBy(output: Output, { tasks }: StoreReader, word: string, options: Options): Promise<string> {
+export async function idMeantBy(
+  output: Output,
+  { tasks }: StoreReader,
+  word: string,
+  options: Options,
+): Promise<string> {
   const tenant = readTenant(text(options, 'tenant'));
   const own = TASK_ID_PATTERN.test(word) ? await findOwner(tasks, word) : undefined;
   if (own !== undefined && own.tenant === (tenant ?? own.tenant)) {

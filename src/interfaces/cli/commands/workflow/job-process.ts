@@ -11,11 +11,13 @@ import type { RecordSource } from '../../../../core/workflows/histories/record.j
 import { checkRecords } from '../../../../integrations/changes/check.js';
 import type { CheckReport, RehearsalReport, Score } from '../../../../integrations/changes/contract.js';
 import { rehearseRecords } from '../../../../integrations/changes/rehearse.js';
+import type { Code } from '../../../../integrations/changes/sandbox.js';
+import { type TriedTask, tryTask } from '../../../../integrations/changes/try-task.js';
 import { printable, write } from '../../output/output.js';
 import type { Options } from '../../program/command.js';
 import { agentsOf, loadModule } from '../agent/agent-file.js';
 import { fileNotRun } from '../agent/file-not-run.js';
-import { type CheckJob, type Job, type JobMessage, MESSAGES_FD, type RehearseJob } from './job.js';
+import { type CheckJob, type Job, type JobMessage, MESSAGES_FD, type RehearseJob, type TryJob } from './job.js';
 import { openRecords, recordQueryOf, releaseOf } from './records.js';
 
 const send = (message: JobMessage): void => write(MESSAGES_FD, `${JSON.stringify(message)}\n`);
@@ -44,9 +46,21 @@ async function rehearse(job: RehearseJob): Promise<RehearsalReport> {
   );
 }
 
-async function loadWorkflows(file: string): Promise<Offer[]> {
+async function attempt(job: TryJob): Promise<TriedTask> {
+  // Several agents of the file may offer one capability.
+  const offers = new Map((await loadOffers(job.file)).map((offer) => [offer.name, offer]));
+  send({ kind: 'loading' });
+  const start: Code['start'] = ({ client }, concurrency) => startTrialAgent(client, [...offers.values()], concurrency);
+  return tryTask({ versions: new Map(), handlers: [...offers.keys()], start }, job.copy, job);
+}
+
+async function loadOffers(file: string): Promise<Offer[]> {
   send({ kind: 'loading', file });
-  const offers = (await agentsOf(file, undefined)).flatMap((agent) => agent.offers);
+  return (await agentsOf(file, undefined)).flatMap((agent) => agent.offers);
+}
+
+async function loadWorkflows(file: string): Promise<Offer[]> {
+  const offers = await loadOffers(file);
   if (offers.some(({ record }) => record.tags.includes(WORKFLOW_TAG))) return offers;
   throw fileNotRun(file, 'it exports no workflow', 'specify the file whose agent offers a workflow() or a chat()');
 }
@@ -85,10 +99,8 @@ function failed(error: unknown): JobMessage {
 }
 
 async function run(job: Job): Promise<void> {
-  const last = await (job.kind === 'check' ? check(job) : rehearse(job)).then(
-    (report): JobMessage => ({ kind: 'report', report }),
-    failed,
-  );
+  const running = job.kind === 'check' ? check(job) : job.kind === 'try' ? attempt(job) : rehearse(job);
+  const last = await running.then((report): JobMessage => ({ kind: 'report', report }), failed);
   await Promise.all([process.stdout, process.stderr].map((stream) => new Promise((done) => stream.write('', done))));
   // Node reports an unhandled rejection only between macrotasks.
   await new Promise(setImmediate);

@@ -1,4 +1,4 @@
-// What `muster workflow check` and `rehearse` send to their child process, and what they receive.
+// What `muster workflow check`, `workflow rehearse` and `task try` send to their child process, and what they receive.
 import type { ErrorTraits } from '../../../../base/errors/muster-error.js';
 import type { Amounts } from '../../../../core/policies/budgets/contract.js';
 import type {
@@ -7,6 +7,8 @@ import type {
   RehearsalOptions,
   RehearsalReport,
 } from '../../../../integrations/changes/contract.js';
+import type { TaskCopy } from '../../../../integrations/changes/sandbox.js';
+import type { TriedTask, TryOptions } from '../../../../integrations/changes/try-task.js';
 import type { Options } from '../../program/command.js';
 
 /** Files are absolute paths. `options`: those of the command, which select the records. */
@@ -24,12 +26,19 @@ export interface RehearseJob extends Pick<RehearsalOptions<string>, 'budget' | '
   readonly last: number;
 }
 
-export type Job = CheckJob | RehearseJob;
+export interface TryJob extends TryOptions {
+  readonly kind: 'try';
+  readonly file: string;
+  readonly copy: TaskCopy;
+}
+
+export type Job = CheckJob | RehearseJob | TryJob;
 
 export interface JobResults {
   readonly check: { readonly progress: CheckedWorkflow; readonly report: CheckReport };
   /** `progress`: what has been spent when a case ends. */
   readonly rehearse: { readonly progress: Amounts; readonly report: RehearsalReport };
+  readonly try: { readonly progress: never; readonly report: TriedTask };
 }
 
 /** A pipe with one JSON message per line. Writes to it block, so a slow reader does not make messages accumulate. */

@@ -1,4 +1,4 @@
-// Checks the workflows of a Python file. The user's interpreter imports it, and offers them to the sandboxes of the check.
+// Checks or tries the code of a Python file. The user's interpreter imports it, and offers that code to the sandboxes.
 
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -15,7 +15,9 @@ import { redactText } from '../../../../base/telemetry/redact.js';
 import type { RecordSource } from '../../../../core/workflows/histories/record.js';
 import type { CheckRecordsOptions } from '../../../../integrations/changes/check.js';
 import type { CheckedWorkflow, CheckReport } from '../../../../integrations/changes/contract.js';
-import { checkRemote, offeredVersions } from '../../../testing/server/served-check.js';
+import type { Code, TaskCopy } from '../../../../integrations/changes/sandbox.js';
+import { type TriedTask, type TryOptions, tryTask } from '../../../../integrations/changes/try-task.js';
+import { checkRemote, offeredVersions, serve } from '../../../testing/server/served-check.js';
 import { type Output, printable, write } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
@@ -35,8 +37,9 @@ except (ImportError, SyntaxError) as error:
 main()
 `;
 
+const offered = z.object({ workflows: offeredVersions, capabilities: z.array(z.string()).default([]) });
 const greeting = z.union([
-  z.object({ workflows: offeredVersions }),
+  offered,
   z.object({ lacks: z.string() }),
   z.object({ problem: z.object({ message: z.string(), traceback: z.string(), is_missing_module: z.boolean() }) }),
 ]);
@@ -79,19 +82,51 @@ export async function checkPythonFile(
   source: RecordSource,
   options: PythonCheckOptions = {},
 ): Promise<CheckReport> {
-  const missing = missingPackage('The HTTP API');
-  if (missing !== undefined) throw missing;
-  const { env = wholeEnvironment() } = options;
-  const python = new PythonProcess(options.python ?? findPython(file, env), file, env);
+  const python = startPython(file, 'check', options);
   const off = onAbort(options.signal, python.kill);
   try {
-    const versions = await python.workflows();
+    const versions = (await python.offered()).workflows;
+    if (Object.keys(versions).length === 0)
+      throw fileNotRun(file, 'it has no Agent with a workflow', 'specify a file that has one in a global variable');
     const signal = AbortSignal.any([options.signal ?? [], python.ended].flat());
     return await checkRemote({ versions, offer: python.offer, onStuck: python.kill }, source, { ...options, signal });
   } finally {
     off();
     await python.close();
   }
+}
+
+/** `muster task try` for a Python file. Rejects like checkPythonFile(). */
+export async function tryPythonFile(
+  file: string,
+  copy: TaskCopy,
+  options: TryOptions & Pick<PythonCheckOptions, 'python'>,
+): Promise<TriedTask> {
+  const python = startPython(file, 'try', options);
+  const attempt = async (): Promise<TriedTask> => {
+    const handlers = (await python.offered()).capabilities;
+    if (handlers.length === 0)
+      throw fileNotRun(file, 'it has no Agent with a capability', 'specify a file that has one in a global variable');
+    const start: Code['start'] = (sandbox, concurrency) => serve(sandbox, concurrency, python);
+    return tryTask({ versions: new Map(), handlers, start }, copy, { ...options, signal: python.ended });
+  };
+  return exitOnInterrupt(
+    listenForInterrupt(),
+    attempt().finally(() => python.close()),
+  );
+}
+
+type Purpose = 'check' | 'try';
+
+function startPython(
+  file: string,
+  purpose: Purpose,
+  options: Pick<PythonCheckOptions, 'python' | 'env'>,
+): PythonProcess {
+  const missing = missingPackage('The HTTP API');
+  if (missing !== undefined) throw missing;
+  const { env = wholeEnvironment() } = options;
+  return new PythonProcess(options.python ?? findPython(file, env), file, purpose, env);
 }
 
 function findPython(file: string, env: NodeJS.ProcessEnv): string {
@@ -110,12 +145,12 @@ class PythonProcess {
   /** Resolves to an error if the interpreter could not be started. */
   readonly #exited: Promise<Error | undefined>;
 
-  constructor(interpreter: string, file: string, env: NodeJS.ProcessEnv) {
+  constructor(interpreter: string, file: string, purpose: Purpose, env: NodeJS.ProcessEnv) {
     this.#interpreter = interpreter;
     this.#file = file;
     // The code must not find the fleet that the records come from.
     const kept = Object.entries(env).filter(([name]) => !name.startsWith('MUSTER_'));
-    this.#child = spawn(interpreter, ['-u', '-c', BOOT, file], {
+    this.#child = spawn(interpreter, ['-u', '-c', BOOT, file, purpose], {
       env: Object.fromEntries(kept),
       stdio: ['pipe', 'pipe', 'inherit'],
     });
@@ -135,7 +170,7 @@ class PythonProcess {
     return this.#ended.signal;
   }
 
-  async workflows(): Promise<z.output<typeof offeredVersions>> {
+  async offered(): Promise<z.output<typeof offered>> {
     const [file, interpreter] = [this.#file, this.#interpreter];
     const choose = 'name the interpreter of the project with --python PATH';
     const line = await this.#read();
@@ -158,9 +193,7 @@ class PythonProcess {
       const next = is_missing_module ? `install the module for ${interpreter}, or ${choose}` : 'correct the file';
       throw fileNotRun(file, `importing it raised ${redactText(message).replace(/\.$/, '')}`, next);
     }
-    if (Object.keys(said.workflows).length === 0)
-      throw fileNotRun(file, 'it has no Agent with a workflow', 'specify a file that has one in a global variable');
-    return said.workflows;
+    return said;
   }
 
   readonly offer = async (sandbox: object | null): Promise<void> => {

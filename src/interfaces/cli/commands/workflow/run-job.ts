@@ -1,4 +1,4 @@
-// Runs a check or a rehearsal in a child process, because it executes the user's code. That code may need a TypeScript
+// Runs a check or another trial in a child process, because it executes the user's code. That code may need a TypeScript
 // loader, print to stdout, leave handles open, crash or call process.exit(). None of this can corrupt the result, or
 // pass for one: only a report is a result.
 import { fork } from 'node:child_process';
@@ -53,7 +53,7 @@ export async function runJob<Kind extends Job['kind']>(
 }
 
 const filesOf = (job: Job): string[] =>
-  job.kind === 'check' ? [job.file] : [job.file, job.baseline ?? [], job.score ?? []].flat();
+  job.kind !== 'rehearse' ? [job.file] : [job.file, job.baseline ?? [], job.score ?? []].flat();
 
 const failure = ({
   code,
