@@ -7,6 +7,7 @@ import { Client } from '../../app/client/client.js';
 import { Instance } from '../../app/instance.js';
 import { startManager } from '../../app/manager/manager.js';
 import { MemoryWorld, portsOf } from '../../app/memory-stores.js';
+import { storeReader } from '../../app/stores.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { mapValues } from '../../base/objects.js';
 import { isolatedConfig } from '../../base/process/config.js';
@@ -19,6 +20,7 @@ import { POLICIES } from '../../core/policies/index.js';
 import { oversize, prepareForeign } from '../../core/queue/submit/prepare.js';
 import { withInputOffloaded } from '../../core/queue/task/large-input.js';
 import type { TaskMessage, TaskOutcome } from '../../core/tasks/contract.js';
+import { explain } from '../../modules/views/why/read.js';
 
 /** The root of all tasks, whose budget they share. */
 const ROOT = 'sandbox';
@@ -120,6 +122,10 @@ export class Sandbox {
 
   async spent(): Promise<Amounts> {
     return (await this.#instance.ports.budgets.find(ROOT))?.spent ?? {};
+  }
+
+  why(id: string): ReturnType<typeof explain> {
+    return explain(storeReader(this.#instance), id);
   }
 
   /** Runs the code on a record, from its beginning or behind its whole history, until the trial has ended. */

@@ -1,12 +1,10 @@
 // Runs a copy of a stored task once, in a sandbox. Unlike a check, it withholds nothing: steps, effects and subtasks run.
-import { storeReader } from '../../app/stores.js';
 import { NotSupported } from '../../base/errors/errors.js';
 import type { ErrorRecord } from '../../base/errors/record.js';
 import { sleep, systemClock } from '../../base/time/clock.js';
 import { list } from '../../base/wording.js';
 import type { LogLine } from '../../core/data/output/logs/contract.js';
 import { isFinal, TASK_STATES, type Task } from '../../core/tasks/contract.js';
-import { explain } from '../../modules/views/why/read.js';
 import { type Code, Sandbox, type TaskCopy } from './sandbox.js';
 
 const CONCURRENCY = 50;
@@ -69,7 +67,7 @@ async function untilQuiet(sandbox: Sandbox, id: string, { approves, signal }: Tr
       return true;
     }
     if (!isQueued(task)) return Date.parse(task.due_at ?? '') - systemClock.now() < MAX_TIMER_MS;
-    const { reason } = await explain(storeReader(client.instance), task.id);
+    const { reason } = await sandbox.why(task.id);
     return reason !== 'no_agent_offers' && reason !== 'assigned_agent_unknown';
   };
   // A list is read in several calls, so it can miss a change. Two equal lists in a row cannot.
@@ -83,7 +81,8 @@ async function untilQuiet(sandbox: Sandbox, id: string, { approves, signal }: Tr
   }
 }
 
-async function reportOf({ client }: Sandbox, id: string, left: readonly Task[]): Promise<TriedTask> {
+async function reportOf(sandbox: Sandbox, id: string, left: readonly Task[]): Promise<TriedTask> {
+  const { client } = sandbox;
   const task = (await client.task(id))!;
   const { capability, status, error, warnings = [] } = task;
   const common = { id, capability, warnings, logs: await Array.fromAsync(client.logs(id)) };
@@ -93,6 +92,6 @@ async function reportOf({ client }: Sandbox, id: string, left: readonly Task[]):
   const untaken = left.find(isQueued);
   const why = untaken
     ? `It waits for a task of '${untaken.capability}', which no agent of the trial can take`
-    : (await explain(storeReader(client.instance), id)).plain;
+    : (await sandbox.why(id)).plain;
   return { ...common, status: 'waiting', why };
 }
