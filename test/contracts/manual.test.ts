@@ -40,7 +40,7 @@ it('every page quotes its programs verbatim', () => {
 const { version: zod } = require('zod/package.json');
 
 // A project that links a checkout has two copies of zod, and the types of two minor versions are incompatible.
-it.each(['worker', 'chat'])("the template %s has Muster's version of zod", (name) => {
+it.each(['worker', 'chat', 'fleet'])("the template %s has Muster's version of zod", (name) => {
   expect(require(`../../templates/${name}/package.json`).dependencies.zod).toBe(zod);
 });
 

@@ -98,6 +98,37 @@ describe.each(['worker', 'python'])('the %s project', (template) => {
   });
 });
 
+describe('the fleet project', () => {
+  const project = join(folder, 'My fleet');
+  beforeAll(() => create('fleet'));
+  afterEach(killAll);
+
+  it('passes its type check and its tests', () => run(project, 'npm run typecheck && npm test'));
+
+  it('runs in memory', async () => {
+    await start(project, 'npm run dev').printed(/in memory.*monday-mobile: replaced by tuesday-mobile.*Next:/s);
+  });
+
+  it('publishes to RabbitMQ, and is repaired with the commands of its README', async () => {
+    await start(project, 'npm run agents', w.settings).printed(/tester-small/);
+    const publisher = start(project, 'npm run night -- mon payments', w.settings);
+    for (const line of [/mon-payments: completed/, /mon-ledger: failed/, /mon-search: failed/])
+      await publisher.printed(line);
+    const commands = readFileSync(join(project, 'README.md'), 'utf8').match(
+      /^npx muster (task|dlq|approvals)[^#\n]*/gm,
+    )!;
+    for (const command of commands) {
+      const { exited, output } = start(project, command, w.settings);
+      expect([command, await exited, output()]).toEqual([
+        command,
+        command.includes(' try ') ? 1 : 0,
+        expect.any(String),
+      ]);
+    }
+    for (const line of [/mon-ledger: completed/, /mon-search: completed/]) await publisher.printed(line);
+  });
+});
+
 /** A login by cookie. A request without one reaches the template's placeholder. */
 const LOGIN = `
 import { authorize as placeholder } from './placeholder.ts';

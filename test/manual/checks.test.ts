@@ -69,6 +69,7 @@ it.each([
   ['a file that is watched', example('guides/agents', '--watch')],
   ['a coding agent', example('guides/coding-agents', 'muster submit implement')],
   ['the planner', example('guides/planner', 'muster ask')],
+  ['the trial of a task', example('guides/runs', 'muster task try')],
   ['a rehearsal', example('guides/rehearsal', 'workflow rehearse')],
   ['a replay on the current release', example('guides/releases', '--current-release')],
   ['operations as tools', example('integrations/mcp', '--tool')],

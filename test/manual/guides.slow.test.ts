@@ -104,6 +104,20 @@ it('the handlers of the guides to retries and handlers', async () => {
   expect(mails).toEqual(['ann', 'bob', 'cy']);
 });
 
+it('the results of dependencies, in a published run and in the test of one handler', async () => {
+  const { scan, upgrade } = await follow(example('guides/runs', "context.dependency('scan'"), 'scan, upgrade');
+  const tried = example('guides/testing', 'world.try(upgrade');
+  expect(await evaluate(tried, { given: { world, upgrade }, returns: 'result' })).toBe('upgraded zod');
+
+  await offer(
+    scan.handle(() => ({ outdated: ['pino'] })),
+    upgrade,
+  );
+  await follow(example('guides/runs', 'waitForConfirms'), '', { channel: world.channel() });
+  await world.advance(60_000);
+  expect(await result('mon-shop.upgrade')).toBe('upgraded pino');
+});
+
 it('the replay of dead letters', async () => {
   let isDown = true;
   await offer(

@@ -103,7 +103,7 @@ describeWithPostgres('the pages on Python', () => {
 });
 
 itUnless(missing('pika'))(
-  'the guide to publishing gets a result over HTTP and as a reply, and reaches one agent',
+  'the guide to publishing gets a result over HTTP and as a reply, reaches one agent, and publishes a run',
   async () => {
     const foreign = await Foreign.open();
     const { client, prefix, amqpUrl, settings } = foreign;
@@ -140,10 +140,20 @@ channel = pika.BlockingConnection(pika.URLParameters(os.environ["AMQP_URL"])).ch
 user, task_id, body = "${user}", "resize-7", json.dumps({"capability": "resize", "parameters": {"width": 7}})
 ${fragments}
 print(next(channel.consume(queue, auto_ack=True))[2].decode())
+${example('guides/publishing', '"muster.submit"').replace('"muster.', `"${prefix}.`)}
+print(next(channel.consume(queue, auto_ack=True))[2].decode())
 channel.queue_delete(queue)`,
       );
       const reply = await foreign.run(program);
-      expect([reply.err, JSON.parse(reply.out)]).toMatchObject(['', { status: 'completed', output: '7 wide' }]);
+      const replies = reply.out
+        .trim()
+        .split('\n')
+        .map((line) => JSON.parse(line));
+      expect([reply.err, ...replies]).toMatchObject([
+        '',
+        { status: 'completed', output: '7 wide' },
+        { status: 'completed', tasks: [{ key: 'preview' }, { key: 'print', status: 'completed' }] },
+      ]);
       expect(await client.task('resize-7')).toMatchObject({ assigned_to: 'resizer' });
     } finally {
       await http.stop();

@@ -16,6 +16,7 @@ it.each([
   ['chat', "Ann's Café Chat", 'ann-s-cafe-chat', `cd 'Ann'\\''s Café Chat' && `],
   ['worker', 'apps/Muster', 'muster-project', 'cd apps/Muster && '],
   ['python', undefined, 'muster-python', 'cd muster-python && '],
+  ['fleet', undefined, 'muster-fleet', 'cd muster-fleet && '],
 ])('creates a %s project in %s', async (template, given, name, change) => {
   const cwd = aFolder();
   const { code, out } = await init(cwd, template, ...(given ? [given] : []), '--json');
@@ -55,7 +56,7 @@ it.each<[string, (file: string) => void, number]>([
 it('lists the templates if it is given another name', async () => {
   expect(await init(aFolder(), 'my-app')).toMatchObject({
     code: 2,
-    err: expect.stringContaining('chat, worker, python'),
+    err: expect.stringContaining('chat, worker, python, fleet'),
   });
 });
 

@@ -7,6 +7,7 @@ const TEMPLATES = {
   chat: 'a support chat with Next.js and the AI SDK',
   worker: 'a background agent in TypeScript',
   python: 'a background agent in Python',
+  fleet: 'a publisher of DAGs over AMQP, and a fleet of agents that runs them',
 };
 
 export function registerInit(program: Command): void {

@@ -33,7 +33,7 @@ export const init: Action = async (output, [template = 'chat', given]) => {
     `${paint.green('Created')} a ${template} project in ${directory}`,
     '',
     ...pairs([
-      ['README.md', 'how to test it, keep its state, and use a real model'],
+      ['README.md', 'how to test it, run it on real servers, and deploy it'],
       ['vendor/', "the Muster that it depends on; commit it, since 'muster' on npm and PyPI is another project"],
     ]),
     '',
