@@ -37,6 +37,8 @@ const CLIENT = {
   streamResponse: 2,
   runOutcome: 2,
   cancel: 2,
+  skip: 2,
+  complete: 3,
   setPriority: 2,
   cancelRun: 1,
   approve: 2,

@@ -43,7 +43,7 @@ import type { Schedules } from '../../core/schedules/client.js';
 import type { CapabilityContract } from '../../core/tasks/capability-contract.js';
 import {
   type ApproveOptions,
-  type RefuseOptions,
+  type RefuseOptions, type ResolveOptions,
   type RunHandle,
   type SubmitOptions,
   TaskHandle,
@@ -71,7 +71,7 @@ import type { WaitingApproval } from '../../modules/views/tasks/contract.js';
 import type { TaskTree } from '../../modules/views/tree/contract.js';
 import type { Instance } from '../instance.js';
 import { ARITIES, checkClientArguments, withCheckedArguments } from './arguments.js';
-import { approveTask, cancelRun, cancelTask, refuseTask, setPriority } from './control.js';
+import { approveTask, cancelRun, cancelTask, refuseTask, resolveTask, setPriority } from './control.js';
 import { type PublishOptions, publishEvent, subscribeTo } from './events.js';
 import { FEATURES } from './features.js';
 import { awaitRun, awaitTask } from './outcomes.js';
@@ -364,6 +364,23 @@ export class Client {
    */
   async cancel(task: TaskHandle | string, options: CancelOptions = {}): Promise<Cancelled> {
     return cancelTask(this.#scope, task, options);
+  }
+
+  /**
+   * Skips an unfinished or dead task. Its dependents run without its result, also if they have failed with it, and its run
+   * does not fail. A running handler is aborted. A task that waits for dependencies is skipped once they have completed.
+   * Resolves to false if it was skipped before. Rejects with OUTCOME_FIXED if it has ended otherwise.
+   */
+  async skip(task: TaskHandle | string, options: ResolveOptions): Promise<boolean> {
+    return resolveTask(this.#scope, task, options);
+  }
+
+  /**
+   * Like skip(), but the task completes with `result`. Rejects with INVALID_INPUT if that does not match the output
+   * schema that the agents of its capability declare.
+   */
+  async complete<Out>(task: TaskHandle<Out> | string, result: NoInfer<Out>, options: ResolveOptions): Promise<boolean> {
+    return resolveTask(this.#scope, task, options, { result });
   }
 
   /**

@@ -1,4 +1,4 @@
-// Changes tasks that were already submitted: cancels them, or decides on their approvals.
+// Changes tasks that were already submitted: cancels, skips or completes them, or decides on their approvals.
 import { splitTaskId } from '../../base/names.js';
 import { type Priority, type PriorityInput, priorityInput, toPriority } from '../../base/priority.js';
 import { isTracing } from '../../base/telemetry/tracing.js';
@@ -9,7 +9,8 @@ import { type CancelOptions, checkCancelOptions } from '../../core/queue/graph/c
 import type { Cancelled } from '../../core/queue/graph/cancellation/sweep.js';
 import { approveSpan } from '../../core/spans.js';
 import { requireDecider } from '../../core/tasks/approvals/deciders.js';
-import type { ApproveOptions, RefuseOptions, RunHandle, TaskHandle } from '../../core/tasks/client.js';
+import type { ApproveOptions, RefuseOptions, ResolveOptions, RunHandle, TaskHandle } from '../../core/tasks/client.js';
+import { skipReason } from '../../core/tasks/contract.js';
 import { runIdOf, type Scope } from './scope.js';
 
 export async function cancelTask(scope: Scope, task: TaskHandle | string, options: CancelOptions): Promise<Cancelled> {
@@ -29,6 +30,22 @@ export function setPriority(scope: Scope, task: TaskHandle | string, priority: P
   const { taskCommands } = scope.instance;
   const wanted = toPriority(validate(priorityInput, priority, 'The priority'));
   return scope.withTask(String(task), (id) => scope.sent(taskCommands.setPriority(id, wanted, scope.identity)));
+}
+
+/** Without `completion`, skips the task. Either lets its dependents start without its work or its approval. */
+export async function resolveTask(
+  scope: Scope,
+  task: TaskHandle | string,
+  options: ResolveOptions,
+  completion?: { readonly result: unknown },
+): Promise<boolean> {
+  const method = completion === undefined ? 'skip' : 'complete';
+  await requireDecider(scope.instance.ports, scope.caller, method);
+  checkOptions(method, options, { reason: true, by: true, byLabel: true });
+  validate(skipReason, options?.reason, `The option 'reason' of ${method}()`);
+  const resolve = require('../../core/tasks/resolve.js') as typeof import('../../core/tasks/resolve.js');
+  const request = { ...options, by: options.by ?? scope.identity, completion };
+  return scope.withTask(String(task), (id) => scope.sent(resolve.resolveTask(scope.instance, id, request)));
 }
 
 export async function cancelRun(scope: Scope, run: RunHandle | string): Promise<number> {

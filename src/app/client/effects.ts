@@ -57,6 +57,8 @@ export const CLIENT_EFFECTS: Effects<typeof ARITIES.client> = {
   streamResponse: 'read',
   runOutcome: 'read',
   cancel: WRITE,
+  skip: WRITE,
+  complete: WRITE,
   setPriority: WRITE,
   cancelRun: WRITE,
   approve: WRITE,

@@ -9,6 +9,8 @@ import type { NewJournalEntry } from './store.js';
 export const DECISION_ACTIONS = [
   'task.approve',
   'task.refuse',
+  'task.skip',
+  'task.complete',
   'budget.raise',
   'session.approve',
   'session.reject',

@@ -7,7 +7,7 @@ import type { TaskMessage, TaskReason } from '../tasks/contract.js';
 import type { Redrive, RedriveAnswer } from './dead-letters/task-store.js';
 import type { QueueCommandsDeps } from './deps.js';
 import { BY_DEADLINE } from './graph/cancellation/rules.js';
-import type { AsSelected, CancelOptions, Marked } from './graph/cancellation/store.js';
+import type { AsSelected, CancelAnswer, CancelOptions, Marked } from './graph/cancellation/store.js';
 import { type Cancelled, TreeCanceller } from './graph/cancellation/sweep.js';
 import { Submissions } from './submit/submissions.js';
 import { TaskNotFound } from './task/errors.js';
@@ -87,9 +87,18 @@ export class QueueCommands {
     if (state === 'cancelled')
       this.#deps.emitter.emit('task.cancelled', { task: id, capability, reason, ...(by !== undefined && { by }) });
     else this.#deps.emitter.emit('task.dead', { task: id, capability, reason, attempt: 0, error: reason });
-    await Promise.all([this.#deps.history.end(id), this.dispatchReleased(answer.released, onEnded)]);
-    if (answer.state === 'suspended' || answer.state === 'running') await this.#deps.closeHandoffs(id);
+    await this.followEnd(id, answer, onEnded);
     return { cancelled: true, state, marked: answer.marked };
+  }
+
+  /** Carries out the consequences of ending a task from outside its handler. `state` is its previous one. */
+  async followEnd(
+    id: string,
+    { state, released }: Pick<CancelAnswer, 'state' | 'released'>,
+    onEnded?: (id: string) => void,
+  ): Promise<void> {
+    await Promise.all([this.#deps.history.end(id), this.dispatchReleased(released, onEnded)]);
+    if (state === 'suspended' || state === 'running') await this.#deps.closeHandoffs(id);
   }
 
   /**
@@ -192,7 +201,8 @@ export class QueueCommands {
         this.#deps.backup?.ended(task, capability);
         if (end.state === 'dead')
           this.#deps.emitter.emit('task.dead', { task, capability, reason, attempt: 0, error: reason });
-        else this.#deps.emitter.emit('task.cancelled', { task, capability, reason });
+        else if (end.state === 'cancelled') this.#deps.emitter.emit('task.cancelled', { task, capability, reason });
+        else this.#deps.emitter.emit('task.completed', { task, capability, attempt: 0, agent: '', duration_ms: 0 });
       }
       if (!step.more) return;
       // Backpressure: while RabbitMQ confirms slowly, the remaining dependents wait in Redis, not in memory.

@@ -179,6 +179,15 @@ export interface RefuseOptions {
   readonly byLabel?: string | undefined;
 }
 
+export interface ResolveOptions {
+  /** The reason, which the journal records. */
+  readonly reason: string;
+  /** The person who decides. Default: the name of this client. */
+  readonly by?: string;
+  /** A display name that the journal records beside `by`. */
+  readonly byLabel?: string | undefined;
+}
+
 export interface RunHandle {
   /** The id of the run. */
   readonly id: string;

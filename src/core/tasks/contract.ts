@@ -42,6 +42,10 @@ export function isFinal(state: TaskState): state is FinalState {
   return state === 'completed' || state === 'dead' || state === 'cancelled';
 }
 
+/** Whether a cancelled task has only been skipped, which does not fail its run. */
+export const isSkipped = ({ reason }: { readonly reason?: string | null | undefined }): boolean =>
+  reason === 'skipped' || reason === 'skipped_by_request';
+
 /** What happens to a dependent if its dependency does not complete. */
 export const failureRule = z.enum(['fail', 'skip', 'continue']).meta({
   description:
@@ -350,9 +354,14 @@ export const TASK_REASONS = [
   'cancelled_by_request',
   'tree_cancelled',
   'refused',
+  'skipped',
+  'skipped_by_request',
 ] as const;
 export const taskReason = z.enum(TASK_REASONS);
 export type TaskReason = z.infer<typeof taskReason>;
+
+export const MAX_SKIP_REASON = 1000;
+export const skipReason = z.string().min(1).max(MAX_SKIP_REASON).meta({ description: 'The reason, for people.' });
 
 /** An attempt that did not complete: its handler failed, it timed out, or its agent was lost. */
 export const pastAttempt = z.strictObject({
@@ -460,7 +469,7 @@ export const task = z.strictObject({
   agent: z.string().optional().meta({ description: 'The instance that runs the task, or ran it last.' }),
   waiting_for: z.array(z.string()).meta({
     description:
-      'What a blocked or suspended task waits for, at most 100. Blocked: keys of tasks of its run, #approval and #order. Suspended: ids of tasks, #run:<id> and #approval:<key>.',
+      'What a blocked or suspended task waits for, at most 100. Blocked: keys of tasks of its run, #approval, #order, and #outcome if it will end without running once those tasks have. Suspended: ids of tasks, #run:<id> and #approval:<key>.',
   }),
   /** Its dependencies, each with its failure rule. */
   after: z.array(z.strictObject({ task: z.string(), on_failure: failureRule })),
@@ -530,7 +539,7 @@ export const run = z.strictObject({
   total: z.int(),
   /** How many of them have ended. */
   done: z.int(),
-  /** How many of them are dead or cancelled. */
+  /** How many of them are dead or cancelled, except the skipped ones. */
   failed: z.int(),
   /** The labels of the run. */
   labels: z.record(z.string(), z.string()),

@@ -167,6 +167,7 @@ function offer(
       pulse();
       if (context?.kind === 'task') (context as Attempt).hasCalledHandler = true;
       const returned = await handler(checked, context);
+      if ((context as Partial<Attempt> | undefined)?.skipReason !== undefined) return null;
       return output === undefined ? returned : validate(output, returned, `What the handler of '${name}' returned`);
     },
   };

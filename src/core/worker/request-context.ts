@@ -220,6 +220,10 @@ export class RequestContext implements Context {
     return {};
   }
 
+  skip(): never {
+    throw NotSupported('A request cannot be skipped', 'Return a result, or throw an error');
+  }
+
   async extend(): Promise<void> {
     throw NotSupported(
       'A request cannot extend the timeout that its caller set',

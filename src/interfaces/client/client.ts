@@ -15,7 +15,7 @@ import type { Cancelled } from '../../core/queue/graph/cancellation/sweep.js';
 import { WaitTimeout } from '../../core/queue/waits/errors.js';
 import type { RunOutcome } from '../../core/queue/waits/store.js';
 import type { CapabilityContract } from '../../core/tasks/capability-contract.js';
-import type { ApproveOptions, RefuseOptions, RunHandle, SubmitOptions } from '../../core/tasks/client.js';
+import type { ApproveOptions, RefuseOptions, ResolveOptions, RunHandle, SubmitOptions } from '../../core/tasks/client.js';
 import type { Run, RunSpec, Task, TaskOutcome } from '../../core/tasks/contract.js';
 import { TaskHandle } from '../../core/tasks/handle.js';
 import { toFields } from '../../core/tasks/option-fields.js';
@@ -82,6 +82,8 @@ export class HttpClient {
       streamToken: 2,
       approve: 2,
       refuse: 2,
+      skip: 2,
+      complete: 3,
       approvals: 1,
     });
     checkArguments(this.workflows, { send: 3 });
@@ -252,6 +254,16 @@ export class HttpClient {
   /** Refuses the approval that a task is waiting for. Resolves to false if it was not waiting. */
   refuse(task: TaskHandle | string, options: Omit<RefuseOptions, 'by' | 'byLabel'>): Promise<boolean> {
     return this.#change('tasks', task, '/refuse', { ...options }, 'refused');
+  }
+
+  /** Skips an unfinished or dead task, and lets its dependents run. Resolves to false if it was skipped before. */
+  skip(task: TaskHandle | string, options: Pick<ResolveOptions, 'reason'>): Promise<boolean> {
+    return this.#change('tasks', task, '/skip', { ...options }, 'changed');
+  }
+
+  /** Like skip(), but the task completes with `result`. */
+  complete<Out>(task: TaskHandle<Out> | string, result: NoInfer<Out>, options: Pick<ResolveOptions, 'reason'>): Promise<boolean> {
+    return this.#change('tasks', task, '/complete', { ...options, result: result ?? null }, 'changed');
   }
 
   /** Lists the tasks that await approval, longest waiting first. Without `limit`, the list is complete. */

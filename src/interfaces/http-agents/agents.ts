@@ -2,6 +2,8 @@
 // process. An agent gets an instance id when it registers. Its tasks belong to that instance, and its requests renew
 // the instance's lease.
 
+import { hasEndedWith } from '../../core/tasks/bus-only/reports.js';
+import type { FinalState } from '../../core/tasks/contract.js';
 import type { z } from 'zod';
 import type { Instance } from '../../app/instance.js';
 import type { HttpTask } from '../../app/manager/on-behalf/claimed-task.js';
@@ -356,15 +358,25 @@ export class HttpAgents {
     const text = JSON.stringify(output) ?? 'null';
     const { values } = this.#instance;
     if (values.isLarge(text)) await values.checkSize(`The result of task '${attempt.task}'`, text);
+    await this.#finish(attempt, { kind: 'returned', output: text });
+  }
+
+  /** Ends the branch of the task, as context.skip() does. Safe to retry. Rejects with LEASE_LOST. */
+  skip(attempt: AttemptRef, skipReason: string): Promise<void> {
+    return this.#finish(attempt, { kind: 'returned', output: 'null', skipReason });
+  }
+
+  async #finish(attempt: AttemptRef, end: Extract<AttemptEnd, { kind: 'returned' }>): Promise<void> {
     const { tasks } = this.#instance.ports;
     const running = await tasks.runningAttempt(attempt.task);
     const task = running === undefined ? await tasks.find(attempt.task) : undefined;
-    // The token that completed the task marks a retried request. Any other token belongs to another attempt, and is
+    const type = end.skipReason === undefined ? 'task.completed' : 'task.skipped';
+    // The token that ended the task marks a retried request. Any other token belongs to another attempt, and is
     // rejected below.
-    if (task?.status === 'completed' && isHttpInstanceOf(task.agent, attempt.agent)) {
-      if ((await tasks.token(attempt.task, task.agent, 'completed')) === attempt.token) return;
+    if (task !== undefined && hasEndedWith(task, type) && isHttpInstanceOf(task.agent, attempt.agent)) {
+      if ((await tasks.token(attempt.task, task.agent, task.status as FinalState)) === attempt.token) return;
     }
-    await this.#settleRunning(attempt, running, { kind: 'returned', output: text });
+    await this.#settleRunning(attempt, running, end);
   }
 
   /**

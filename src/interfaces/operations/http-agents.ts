@@ -2,6 +2,7 @@
 // operations/registry.ts, and claiming in api/routes/claim.ts.
 
 import { z } from 'zod';
+import { skipReason } from '../../core/tasks/contract.js';
 import type { Instance } from '../../app/instance.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { httpAdviceFields, reportedAdvice } from '../../base/errors/reported-advice.js';
@@ -127,6 +128,7 @@ const loanState = gives(
 );
 const marking = takes('UntrustedMark', fence.extend(untrusted.shape));
 const completion = takes('Completion', fence.extend({ output: json.default(null) }));
+const skipping = takes('Skip', fence.extend({ reason: skipReason }));
 const failure = takes(
   'Failure',
   fence.extend({
@@ -259,6 +261,7 @@ const results = takes(
       .array(
         z.discriminatedUnion('end', [
           completion.extend({ end: z.literal('complete'), ...ofTask }),
+          skipping.extend({ end: z.literal('skip'), ...ofTask }),
           failure.extend({ end: z.literal('fail'), ...ofTask }),
           release.extend({ end: z.literal('release'), ...ofTask }),
           fence.extend({
@@ -297,6 +300,7 @@ const endAttempts = operation({
     const end = (result: (typeof results)[number]): Promise<void> => {
       const attempt = attemptOf({ agent_id, ...result });
       if (result.end === 'complete') return agents.complete(attempt, result.output);
+      if (result.end === 'skip') return agents.skip(attempt, result.reason);
       if (result.end === 'fail') return agents.fail(attempt, result.error, reportedAdvice(result));
       if (result.end === 'timeout') return agents.timeOut(attempt, result.error, reportedAdvice(result).breakerCall);
       return agents.release(attempt);
@@ -382,6 +386,9 @@ export const operations = [
     completion,
     (agents, attempt, { output }) => agents.complete(attempt, output),
     { carriesValues: true },
+  ),
+  report('skip', 'skipBranch', 'Skip a task and its dependents, without failing its run', skipping, (agents, attempt, given) =>
+    agents.skip(attempt, given.reason),
   ),
   report(
     'fail',

@@ -132,10 +132,10 @@ const changed = (action: string, id: string): Change => ({
   },
 });
 
-/** `outcome`: the field of the response that tells whether the task was waiting for this approval. */
+/** `outcome`: the field of the response that tells whether the decision has had an effect. */
 const decided = (
   action: string,
-  outcome: 'approved' | 'refused',
+  outcome: 'approved' | 'refused' | 'changed',
   { task_id: id, key, question }: { task_id: string; key?: string | undefined; question?: string | undefined },
   reason: string | undefined,
 ): Change => ({
@@ -402,6 +402,64 @@ export const refuseTask = operation({
   },
 });
 
+const resolved = gives(
+  'ResolvedTask',
+  z.strictObject({
+    id: taskId,
+    changed: z.boolean().meta({ description: 'False if an earlier request has done the same.' }),
+    status: taskState.meta({ description: '`blocked` if the task ends only once its dependencies have completed.' }),
+  }),
+);
+const resolving = {
+  role: 'operator',
+  scope: OF_DESCENDANTS,
+  params,
+  output: resolved,
+  answer: 'The state of the task.',
+  errors: ['TASK_NOT_FOUND', 'OUTCOME_FIXED'],
+} as const;
+const resolveReason = remark.meta({ description: 'The reason, recorded in the journal.' });
+
+export const skipTask = operation({
+  ...resolving,
+  id: 'skipTask',
+  path: 'POST /api/v1/tasks/{task_id}/skip',
+  command: 'task skip',
+  summary: 'Skip an unfinished or dead task, and let its dependents run',
+  description:
+    'The task is cancelled with the reason `skipped_by_request`, which does not fail its run. A running handler is aborted, its descendants are cancelled, and its dead letter is removed.',
+  input: z.strictObject({ reason: resolveReason }),
+  changes: (given) => decided('task.skip', 'changed', given, given.reason),
+  async run({ client, actor: by, label: byLabel }, { task_id: id, reason }) {
+    await refuseRun(client, id);
+    return { id, changed: await client.skip(id, { reason, by, byLabel }), status: await statusOf(client, id) };
+  },
+});
+
+export const supplyResult = operation({
+  ...resolving,
+  id: 'supplyResult',
+  path: 'POST /api/v1/tasks/{task_id}/complete',
+  command: 'task complete',
+  summary: 'Complete an unfinished or dead task with a result, and let its dependents run',
+  description: 'Acts like a skip, but the task completes, with the reason `completed_by_request`.',
+  input: z.strictObject({
+    result: json.meta({ description: 'It must match the output schema that the agents of the capability declare.' }),
+    reason: resolveReason,
+  }),
+  carriesValues: true,
+  changes: (given) => decided('task.complete', 'changed', given, given.reason),
+  async run({ client, actor: by, label: byLabel }, { task_id: id, result, reason }) {
+    await refuseRun(client, id);
+    const changed = await client.complete(id, result, { reason, by, byLabel });
+    return { id, changed, status: await statusOf(client, id) };
+  },
+});
+
+async function refuseRun(client: Client, id: string): Promise<void> {
+  if (await isRun(client, id)) throw InvalidInput('The id', `'${id}' is a run of several tasks; name one of its tasks`);
+}
+
 async function statusOf(client: Client, id: string): Promise<TaskState> {
   const task = await findOrSurvivor(client.instance.ports.tasks, id);
   if (task === undefined) throw TaskNotFound(id);
@@ -437,6 +495,8 @@ export const operations = [
   listWaitingApprovals,
   approveTask,
   refuseTask,
+  skipTask,
+  supplyResult,
 ];
 
 export async function pageOfTasks(

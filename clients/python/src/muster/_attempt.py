@@ -69,6 +69,8 @@ class Attempt:
     """Keeps a plain handler waiting while its task is suspended. See _residents.py."""
     may_be_resident = False
     """Whether the API may have suspended the task for that."""
+    skip_reason: str | None = None
+    """Set by Context.skip(). Whatever the handler then returns is ignored."""
     spans: SpanSeries | None = None
     cache_offers = 0
     """Increases whenever the task may have been suspended or resumed with its code in memory."""

@@ -231,6 +231,15 @@ class AsyncClient(Messaging, Operating):
         """Changes the priority of a task that has not started or is between attempts. Returns the previous one."""
         return str((await self._call("POST", _task(task, "/priority"), {"priority": priority}))["previous"])
 
+    async def skip(self, task: str, reason: str) -> bool:
+        """Skips an unfinished or dead task, and lets its dependents run. Returns False if it was skipped before."""
+        return bool((await self._call("POST", _task(task, "/skip"), {"reason": reason}))["changed"])
+
+    async def complete(self, task: str, result: object, reason: str) -> bool:
+        """Like skip(), but the task completes with `result`, which must match the output schema of its capability."""
+        body = {"result": result, "reason": reason}
+        return bool((await self._call("POST", _task(task, "/complete"), body))["changed"])
+
     async def approve(self, task: str, *, key: str | None = None, note: str | None = None, data: object = None) -> bool:
         """Approves a task, or its step `key`. Returns False if it was not waiting for approval."""
         answer = await self._call("POST", _task(task, "/approve"), present(key=key, note=note, data=data))
@@ -374,6 +383,8 @@ class Client(Blocking[AsyncClient]):
     approvals = blocking(AsyncClient.approvals)
     cancel = blocking(AsyncClient.cancel)
     set_priority = blocking(AsyncClient.set_priority)
+    skip = blocking(AsyncClient.skip)
+    complete = blocking(AsyncClient.complete)
     approve = blocking(AsyncClient.approve)
     refuse = blocking(AsyncClient.refuse)
     artifact = blocking(AsyncClient.artifact)

@@ -31,6 +31,8 @@ _task_log = logging.getLogger("muster.task")
 _task_log.setLevel(logging.INFO)
 
 _WAIT = 30
+_MAX_SKIP_REASON = 500
+"""The API counts up to 1000 UTF-16 units."""
 
 
 class TaskInfo:
@@ -77,6 +79,17 @@ class TaskInfo:
     def cancelled(self) -> bool:
         """Whether the task was cancelled, timed out or was reassigned. Long synchronous work should check this."""
         return self._attempt.stopped.is_set()
+
+    def skip(self, reason: str) -> Any:
+        """Ends this branch of the run: `return context.skip("nothing to upgrade")`.
+
+        When the handler returns, the task is cancelled with the reason `skipped`, and so are its dependents, except
+        those with the rule `continue`. The run does not fail. Raises in a request.
+        """
+        self._attempt.require_task()
+        if not isinstance(reason, str) or not reason:
+            raise TypeError("The reason of skip() must be a string that is not empty.")
+        self._attempt.skip_reason = reason[:_MAX_SKIP_REASON]
 
 
 class Reservation:

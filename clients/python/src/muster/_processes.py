@@ -91,6 +91,9 @@ class Processes:
         attempt.untrusted = reply["untrusted"]
         if (end := reply["end"]) is None:
             raise Suspended(f"The attempt at task '{attempt.id}' has ended.")
+        if end["end"] == "skip":
+            attempt.skip_reason = end["reason"]
+            return None
         if end["end"] != "complete":
             raise FailedElsewhere(end)
         return end["output"]

@@ -7,7 +7,7 @@ import weakref
 from collections.abc import Callable
 from typing import Any
 
-from ._attempt import is_exact
+from ._attempt import current_attempt, is_exact
 from ._blocking import in_thread
 from ._hints import hints_of, innermost, signature_of
 from ._readings import Readings
@@ -82,6 +82,9 @@ class Signature:
                 args.append(given)
         bound = functools.partial(self.function, *args, **kwargs)
         returned = await call_function(bound, self._is_inline)
+        attempt = current_attempt.get()
+        if attempt is not None and attempt.skip_reason is not None:
+            return None
         return self.output.dump(returned, f"The result of '{self.name}'", is_exact=is_exact())
 
     def accepts(self, value: Any) -> bool:

@@ -333,6 +333,8 @@ async def handle(attempt: Attempt, offers: Mapping[str, Offer]) -> _End | None:
         }
         with span(f"process {name}", task, attributes, attempt.spans):
             output = await offer.call(attempt)
+        if attempt.skip_reason is not None:
+            return {"end": "skip", "reason": attempt.skip_reason}
         return {"end": "complete", "output": output}
     except Suspended:
         return None

@@ -8,7 +8,7 @@ import { TaskNotFound } from '../../queue/task/errors.js';
 import type { TreeTask } from '../../queue/task/lookup.js';
 import { orSurvivor } from '../../queue/task/merged.js';
 import type { TaskStore } from '../../stores.js';
-import { isFinal } from '../../tasks/contract.js';
+import { isFinal, isSkipped } from '../../tasks/contract.js';
 import { findRoot } from '../../tasks/views/list.js';
 import type { EndEntry } from './contract.js';
 import { isUnder } from './rules.js';
@@ -66,7 +66,9 @@ export async function checkEnd(tasks: TaskStore, { id, root }: Subject, pending:
   }
   const own = members.filter((member) => isUnder(id, member.id, []));
   if (own.length === 0) throw TaskNotFound(id);
-  const failed = own.find(({ status }) => status === 'dead') ?? own.find(({ status }) => status === 'cancelled');
+  // A run completes in spite of its skipped tasks.
+  const isCancelled = (task: TreeTask): boolean => task.status === 'cancelled' && (task.id === id || !isSkipped(task));
+  const failed = own.find(({ status }) => status === 'dead') ?? own.find(isCancelled);
   if (failed === undefined) return { state: 'completed' };
   const error = (await tasks.find(failed.id))?.error;
   return { state: failed.status as End['state'], ...(error !== undefined && { error }) };

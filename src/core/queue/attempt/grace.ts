@@ -2,7 +2,7 @@
 // the grace period meanwhile, so that ends only if the agent is gone.
 
 import { TimedOut } from '../../../base/errors/errors.js';
-import type { Task, TaskMessage } from '../../tasks/contract.js';
+import type { FinalState, Task, TaskMessage } from '../../tasks/contract.js';
 import type { Grant } from '../task/store-types.js';
 import type { AttemptStore } from './store.js';
 
@@ -10,8 +10,9 @@ export const GRACE_MS = 30_000;
 
 /** Records that the handler of `holder` has returned, if its task was cancelled. Other tasks may then start. */
 export async function endGraceOf(tasks: AttemptStore, task: Task, holder: string): Promise<void> {
-  if (task.status !== 'cancelled' && task.status !== 'dead') return;
-  const token = await tasks.token(task.id, holder, task.status);
+  // A finished task without a reason has been completed by its handler.
+  if (task.finished_at === undefined || task.reason === undefined) return;
+  const token = await tasks.token(task.id, holder, task.status as FinalState);
   if (token !== undefined) await tasks.extend(task.id, token, 0);
 }
 

@@ -188,7 +188,8 @@ async function recoverSettlement(
   const { status, reason, failed_attempts: failed } = task;
   const isLate = verdict.do !== 'die' && status === 'dead' && reason === 'deadline';
   const isSettled = {
-    complete: status === 'completed',
+    complete: status === 'completed' && reason === undefined,
+    skip: reason === 'skipped',
     retry: failed > failedAttempts,
     die: failed > failedAttempts,
     put_off: status === 'retrying',
@@ -288,6 +289,9 @@ function announce(emitter: Emitter, decided: Verdict, { late }: SettleAnswer, en
         },
         { agent },
       );
+      break;
+    case 'skip':
+      emitter.emit('task.cancelled', { task, capability, reason: 'skipped' });
       break;
     case 'decline':
       break;

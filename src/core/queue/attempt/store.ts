@@ -86,6 +86,8 @@ export interface Heartbeat {
 export type Verdict =
   /** With `isBlob`, `output` is the JSON of a reference, and the outcome has it as `output_blob`. */
   | { readonly do: 'complete'; readonly output: string; readonly isBlob?: true }
+  /** The handler has ended its branch. `error` has its reason. */
+  | { readonly do: 'skip'; readonly error: ErrorRecord }
   /** `maxAttempts` replaces the stored limit. The submitter does not know the policy of the agent's capability. */
   | { readonly do: 'retry'; readonly afterMs: number; readonly error: ErrorRecord; readonly maxAttempts?: number }
   | { readonly do: 'die'; readonly reason: TaskReason; readonly error: ErrorRecord; readonly maxAttempts?: number }

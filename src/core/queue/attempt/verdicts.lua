@@ -36,6 +36,11 @@ function verdicts.die(settlement, task, changes)
   end_task(settlement.id, 'dead', settlement.reason, nil, settlement.error, changes.parents, task)
 end
 
+-- The handler has returned, and has ended its branch.
+function verdicts.skip(settlement, task, changes)
+  end_task(settlement.id, 'cancelled', 'skipped', nil, settlement.error, changes.parents, task)
+end
+
 -- Defers the task without counting a failure, unless its next attempt would miss its deadline.
 function verdicts.put_off(settlement, task, changes)
   local id, delay_ms = settlement.id, settlement.delay_ms

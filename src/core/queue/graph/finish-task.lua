@@ -5,9 +5,10 @@
 -- @include core/queue/task/run-indexes
 -- @lazy core/queue/waits/suspended
 -- @lazy core/queue/task/untrusted/untrusted
+-- @lazy fixed-outcome
 
--- The state of each task that this call ended, and its mark if it is untrusted, by id.
-local ended_as, marks_of_ended = {}, {}
+-- By id: the state and reason of each task that this call ended, and its mark if it is untrusted.
+local ended_as, reasons_of_ended, marks_of_ended = {}, {}, {}
 -- Set by scripts that end many tasks, to buffer the changes to `retention` and to the sets of running tasks.
 local collected_ends
 -- By run: the number of unfinished tasks (`left`), and the unwritten increments of its counters (`ended`, `failed`).
@@ -57,7 +58,7 @@ local function end_task(id, state, reason, output, err, parents, task, field, is
   local key = KEY.task(id)
   task = task or read_task(id)
   redis.call('HSET', key, TASK.state, state, TASK.finished_at, NOW, TASK.reason, reason or '')
-  ended_as[id], marks_of_ended[id] = state, task.untrusted
+  ended_as[id], reasons_of_ended[id], marks_of_ended[id] = state, reason, task.untrusted
   if task.state == 'ready' then
     redis.call('ZREM', KEY.ready(task.priority), id)
     -- Count the message left in the queue, so that a manager can purge the queue if no agent consumes it.
@@ -116,7 +117,7 @@ local function end_task(id, state, reason, output, err, parents, task, field, is
   if task.owner ~= '' or task.watched then notify_watchers(id, task.owner, task.watched, outcome) end
 
   if task.in_run then
-    lazy.count_ended(split(id), state ~= 'completed')
+    lazy.count_ended(split(id), is_failure(state, reason))
     parents[#parents + 1] = id
   else
     local retention = KEY.retention
@@ -147,6 +148,16 @@ local function end_dependent(id, capability, rule, parent, parent_state, parents
     .. '."}'
   end_task(id, state, reason, nil, err, parents)
   ended[#ended + 1] = { id, capability, state, reason }
+end
+
+-- Skips a task because its dependency `parent` was skipped. One that has failed with another dependency is skipped once
+-- that is repaired, so that the order of the two ends makes no difference.
+local function skip_dependent(id, task, parent, parents, ended)
+  local err = '{"code":"SKIPPED","message":"Task ' .. parent .. ', on which it depends, was skipped."}'
+  local outcome = { state = 'cancelled', reason = 'skipped', error = err }
+  if task.state == 'blocked' then return lazy.fixed_outcome.apply(id, outcome, parents, ended) end
+  redis.call('SREM', KEY.open(id), (select(2, split(parent))))
+  lazy.fixed_outcome.store(id, task, outcome)
 end
 
 local is_releasing
@@ -187,11 +198,12 @@ local function release_dependents(parents, budget, ready, ended)
     local list = KEY.dependents(id)
     local asked = math.min(budget, 200)
     local dependents = redis.call('LPOP', list, digits(asked)) or {}
-    local parent_state, mark = ended_as[id], marks_of_ended[id]
+    local parent_state, parent_reason, mark = ended_as[id], reasons_of_ended[id], marks_of_ended[id]
     if not parent_state then
-      local dependency = HMGET(KEY.task(id), TASK.state, TASK.untrusted)
-      parent_state, mark = dependency.state or 'completed', dependency.untrusted
+      local dependency = HMGET(KEY.task(id), TASK.state, TASK.reason, TASK.untrusted)
+      parent_state, parent_reason, mark = dependency.state or 'completed', dependency.reason, dependency.untrusted
     end
+    local has_passed = is_passed(parent_state, parent_reason)
     mark = mark and lazy.untrusted.passed_on(id, mark)
     for _, entry in ipairs(dependents) do
       local rule, key = decode_edge(entry)
@@ -199,10 +211,10 @@ local function release_dependents(parents, budget, ready, ended)
       local task = blocked[child] or read_task(child)
       local waits = task.state == 'blocked'
       if waits or can_reopen(task.state, task.reason) then
-        if parent_state == 'completed' or rule == 'c' then
+        if has_passed or rule == 'c' then
           local open = KEY.open(child)
           local removed = redis.call('SREM', open, parent)
-          if parent_state ~= 'completed' then
+          if not has_passed then
             task.continues = true
             redis.call('HSET', KEY.task(child), TASK.continues, 1)
           end
@@ -216,6 +228,9 @@ local function release_dependents(parents, budget, ready, ended)
                 if order_key and lazy.order.inherit(child, id, order_key) then task.order_key = order_key end
               end
               unblock(child, ready, task)
+            elseif count == 1 and redis.call('SISMEMBER', open, '#outcome') == 1 then
+              blocked[child], open_count[child] = nil, nil
+              lazy.fixed_outcome.apply_stored(child, task, parents, ended)
             else
               -- order.lua also changes the open waits of a task, so its count cannot be cached.
               if not task.order_key then
@@ -224,6 +239,8 @@ local function release_dependents(parents, budget, ready, ended)
               if task.approval then ask_if_last(child, task.approval, now) end
             end
           end
+        elseif parent_reason == 'skipped' and (waits or ended_by_dependency(task.state, task.reason)) then
+          lazy.skip_dependent(child, task, id, parents, ended)
         else
           redis.call('RPUSH', KEY.fallen(id), entry)
           redis.call('HINCRBY', KEY.task(child), TASK.failed_dependencies, 1)

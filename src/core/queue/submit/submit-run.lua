@@ -61,8 +61,8 @@ local FIRST_RECORD = 19 + shared
 local run_key = KEY.run(run)
 local members = KEY.members(run)
 local status = redis.call('HGET', run_key, RUN.state)
--- For append: key -> state of each existing task that new tasks depend on.
-local states = {}
+-- For append: key -> state and reason of each existing task that new tasks depend on.
+local states, reasons = {}, {}
 -- The marks of those that are untrusted.
 local marks = {}
 -- An expired run is deleted incrementally.
@@ -121,11 +121,11 @@ else
       local entry = ARGV[j]
       local _, dependency = decode_edge(entry)
       if not new[dependency] and not states[dependency] then
-        local task = HMGET(KEY.task(join(run, dependency)), TASK.state, TASK.digest, TASK.untrusted)
+        local task = HMGET(KEY.task(join(run, dependency)), TASK.state, TASK.reason, TASK.digest, TASK.untrusted)
         -- A task restored from its message is not part of the run.
         local is_foreign = task.digest and dependency ~= ''
         if not task.state or is_foreign then return { 'unknown_dependency', key, dependency } end
-        states[dependency], marks[dependency] = task.state, task.untrusted
+        states[dependency], reasons[dependency], marks[dependency] = task.state, task.reason, task.untrusted
       end
     end
     i = following
@@ -179,9 +179,9 @@ if mode == 'new' then
 elseif mode == 'append' then
   if not status then
     -- A standalone task becomes the first task of a run.
-    local task = HMGET(KEY.task(run), TASK.state, TASK.owner, TASK.submitted_at, TASK.digest, TASK.parent, TASK.labels)
+    local task = read_task(run)
     local is_over = task.state == 'completed' or task.state == 'dead' or task.state == 'cancelled'
-    local has_failed = is_over and task.state ~= 'completed'
+    local has_failed = is_over and is_failure(task.state, task.reason)
     redis.call(
       'HSET',
       run_key,
@@ -241,7 +241,8 @@ end
 
 -- new_dependents: dependency key -> entries to add to its list of dependents.
 -- with_failed_dependency: new tasks with a dependency that is already dead or cancelled.
-local new_dependents, with_failed_dependency = {}, {}
+-- with_skipped_dependency: likewise, with one that has ended its branch.
+local new_dependents, with_failed_dependency, with_skipped_dependency = {}, {}, {}
 local may_continue = false
 -- Stores the dependencies ARGV[first..last] of a task. -> true if it waits for one of them
 local function add_dependencies(key, first, last)
@@ -253,13 +254,17 @@ local function add_dependencies(key, first, last)
     local state = states[dependency]
     after[#after + 1] = entry
     may_continue = may_continue or rule == 'c'
-    if state == 'completed' or (rule == 'c' and (state == 'dead' or state == 'cancelled')) then
+    local has_passed = is_passed(state, reasons[dependency])
+    if has_passed or (rule == 'c' and (state == 'dead' or state == 'cancelled')) then
       -- The dependency is already satisfied.
-      if state ~= 'completed' then redis.call('HSET', KEY.task(join(run, key)), TASK.continues, 1) end
+      if not has_passed then redis.call('HSET', KEY.task(join(run, key)), TASK.continues, 1) end
       if marks[dependency] then
         local untrusted = lazy.untrusted
         untrusted.set(join(run, key), untrusted.passed_on(join(run, dependency), marks[dependency]))
       end
+    elseif reasons[dependency] == 'skipped' then
+      with_skipped_dependency[#with_skipped_dependency + 1] = { key = key, dependency = dependency }
+      open[#open + 1] = dependency
     elseif state == 'dead' or state == 'cancelled' then
       with_failed_dependency[#with_failed_dependency + 1] =
         { key = key, rule = rule, dependency = dependency, state = state }
@@ -342,6 +347,11 @@ local ready, ended, more = {}, {}, 0
 if last == '1' then
   local parents = {}
   if mode == 'append' then
+    for _, new in ipairs(with_skipped_dependency) do
+      local id = join(run, new.key)
+      local task = read_task(id)
+      if task.state == 'blocked' then skip_dependent(id, task, join(run, new.dependency), parents, ended) end
+    end
     for _, new in ipairs(with_failed_dependency) do
       local id = join(run, new.key)
       local key = KEY.task(id)

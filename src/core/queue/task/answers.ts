@@ -2,7 +2,7 @@
 
 import type { PriorityClass } from '../../../base/priority.js';
 import type { Reply } from '../../../base/redis/script.js';
-import type { TaskReason } from '../../tasks/contract.js';
+import type { FinalState, TaskReason } from '../../tasks/contract.js';
 import type { Grant, ReadyTask, SettleAnswer } from './store-types.js';
 
 /** A reply of `describe` in deliver/place.lua. Unset values are '' or 0. */
@@ -11,7 +11,7 @@ export type ReadyReply = [
   ...[traceparent: string, root: string, hops: number, assignedTo: string],
   ...[place: '' | 'listed' | 'queued' | 'handed', deaths: number, request: string],
 ];
-type EndedReply = [id: string, capability: string, state: 'dead' | 'cancelled', reason: TaskReason];
+type EndedReply = [id: string, capability: string, state: FinalState, reason: TaskReason];
 /** A ReadyReply plus the fields that `add_assignment` adds for an assigned task. */
 type AssignedReply = [...ReadyReply, holder: string, grant: GrantReply];
 /** The result of `begin_attempt` in start.lua, which documents its parts. */

@@ -347,6 +347,14 @@ local function ended_by_dependency(state, reason)
   return (state == 'dead' or state == 'cancelled') and reason and string.sub(reason, 1, 11) == 'dependency_'
 end
 
+-- Whether a finished task fails its run. A skipped one is cancelled, but does not.
+local function is_failure(state, reason)
+  return state ~= 'completed' and reason ~= 'skipped' and reason ~= 'skipped_by_request'
+end
+
+-- Whether the dependents of a task may start under every rule.
+local function is_passed(state, reason) return state == 'completed' or reason == 'skipped_by_request' end
+
 -- Whether a finished task can be reopened.
 local function can_reopen(state, reason) return state == 'dead' or ended_by_dependency(state, reason) end
 

@@ -145,6 +145,13 @@ export const UntrustedRefused = defineError(
     `'${capability}' refuses untrusted ${isRequest ? 'requests' : 'work'}, and this came from ${chain}. ${isRequest ? "A request cannot wait for an approval: submit a task instead, or add untrusted: 'allow' to a capability that has no effects" : 'Review the input, and submit it yourself if it is safe'}.`,
 );
 
+export const OutcomeFixed = defineError(
+  'OUTCOME_FIXED',
+  { status: 409, retryable: false },
+  (id: string, why: string) =>
+    `Task '${id}' cannot be skipped or completed: ${why}. Nothing was changed; 'muster task why ${id}' has the details.`,
+);
+
 const WHY_FIXED: Readonly<Record<string, string>> = {
   running: 'an agent is running it. Try again when it is suspended or waits for a retry',
 };

@@ -29,7 +29,7 @@ export const taskKeys = {
   ),
   open: taskKey(
     'open',
-    'set; what a task waits for: dependency keys, #approval and #order if blocked, task ids, #run:<id> and #approval:<key> if suspended; until the wait ends',
+    'set; what a task waits for: dependency keys, #approval, #order and #outcome if blocked, task ids, #run:<id> and #approval:<key> if suspended; until the wait ends',
   ),
   after: taskKey('after', 'list; rule and key of each dependency as submitted, e.g. "f:build"; with the task'),
   dependents: taskKey(
@@ -42,7 +42,7 @@ export const taskKeys = {
   ),
   once: taskKey(
     'once',
-    'hash; key -> JSON result (or @ and its blob reference) of an effect that runs once across attempts, plus the approval requests of the handler and their answers, and the receipts of model calls whose steps have not ended; with the task',
+    'hash; key -> JSON result (or @ and its blob reference) of an effect that runs once across attempts, plus the approval requests of the handler and their answers, the receipts of model calls whose steps have not ended, and an outcome that waits for the dependencies of the task; with the task',
   ),
   waiters: key(
     (target: string) => `waiters:${target}`,
@@ -341,7 +341,7 @@ export const queueRunFields = {
   state: text('s', 'open while it is being submitted, then running, completed or failed'),
   total: number('n', 'number of its tasks'),
   done: number('done', 'number of its tasks that ended'),
-  failed: number('bad', 'number of its tasks that are dead or cancelled'),
+  failed: number('bad', 'number of its tasks that are dead or cancelled, except the skipped ones'),
   digest: text('dg', 'digest of the submission, to detect a repeat'),
   owner: text('o', 'instance that submitted it and is notified when it ends'),
   submitted_at: time('t0', 'ms when it was stored'),

@@ -3,7 +3,7 @@
 import type { StoredLevel } from '../../../base/defaults.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import type { Decision } from '../../journal/decisions.js';
-import type { TaskReason } from '../../tasks/contract.js';
+import type { FinalState, TaskReason } from '../../tasks/contract.js';
 import type { Untrusted } from './untrusted/contract.js';
 
 /** A ready task, with everything needed to publish its message. */
@@ -79,11 +79,11 @@ export interface SettleAnswer {
   readonly retryInMs?: number;
   /** The retry would have missed the task's deadline, so the task is dead instead. */
   readonly late?: true;
-  /** The dependents that also ended, according to their failure rules. */
+  /** The dependents that also ended, according to their failure rules or as an operator has decided. */
   readonly ended: readonly {
     readonly id: string;
     readonly capability: string;
-    readonly state: 'dead' | 'cancelled';
+    readonly state: FinalState;
     readonly reason: TaskReason;
   }[];
   /** More dependents must be released: call release(). */

@@ -7,7 +7,7 @@ import { isRecord } from '../../../base/is-record.js';
 import { json } from '../../../base/json/value.js';
 import { agentName, runId, taskId } from '../../../base/names.js';
 import { agentCard } from '../../registry/contract.js';
-import { taskMessage, traceExtras } from '../contract.js';
+import { skipReason, taskMessage, traceExtras } from '../contract.js';
 
 const ofTask = {
   task_id: taskId,
@@ -82,6 +82,7 @@ export const report = z.discriminatedUnion('type', [
     note: z.string().max(500).optional(),
   }),
   z.looseObject({ type: z.literal('task.completed'), ...ofTask, output: json.optional() }),
+  z.looseObject({ type: z.literal('task.skipped'), ...ofTask, reason: skipReason }),
   z.looseObject({
     type: z.literal('task.failed'),
     ...ofTask,

@@ -46,7 +46,7 @@ export function readReport(message: IncomingMessage): Report | StartRequest | Un
 export function failureInPlaceOf(message: IncomingMessage, refusal: unknown): Report | undefined {
   const fields = salvageFields(decompressed(message, MAX_BODY_BYTES).body.toString());
   const type = fields.get('type') ?? message.type ?? message.routingKey;
-  if (type !== 'task.completed' && type !== 'task.failed') return undefined;
+  if (type !== 'task.completed' && type !== 'task.skipped' && type !== 'task.failed') return undefined;
   const { code, message: why } = errorRecord(refusal);
   return reportSchema.safeParse({
     type: 'task.failed',

@@ -26,6 +26,7 @@ import { AgentNotFound } from '../../registry/errors.js';
 import { requireEnforceable } from '../../registry/input-schemas.js';
 import type { Registry } from '../../registry/registry.js';
 import type { AgentStore } from '../../registry/store.js';
+import type { Task } from '../contract.js';
 import { heldAttempt, type SettleForDeps, settleFor, settleForDeps } from '../on-behalf/settle.js';
 import { isStartRequest, type Report, type ReportResponse, type StartRequest } from './contract.js';
 import { failureInPlaceOf, readReport } from './read-report.js';
@@ -207,8 +208,7 @@ export class Reports {
     }
     const over = task.status !== 'running' && report.attempt !== undefined && report.attempt <= task.attempt;
     // The agent is repeating its report because it did not receive the first response.
-    if (report.type === 'task.completed' && task.status === 'completed' && task.agent === holder && over)
-      return report.attempt === task.attempt;
+    if (hasEndedWith(task, report.type) && task.agent === holder && over) return report.attempt === task.attempt;
     // Progress starts no attempt for an agent that has no lease to keep it.
     const mayClaim =
       isLast || task.agent === holder || this.#deps.registry.get(report.agent_id)?.asks_to_start === true;
@@ -233,14 +233,20 @@ export class Reports {
       }
       return noted;
     }
-    const end: AttemptEnd =
-      report.type === 'task.completed'
-        ? { kind: 'returned', output: JSON.stringify(report.output ?? null) }
-        : failedWith(report.error, reportedAdvice(report));
     const held = await heldAttempt(tasks, task, holder, grant);
-    return (await settleFor(this.#deps, held, end)) === 'settled';
+    return (await settleFor(this.#deps, held, endOf(report))) === 'settled';
   }
 }
+
+function endOf(report: Exclude<OfTask, { type: 'task.progressed' }>): AttemptEnd {
+  if (report.type === 'task.failed') return failedWith(report.error, reportedAdvice(report));
+  if (report.type === 'task.skipped') return { kind: 'returned', output: 'null', skipReason: report.reason };
+  return { kind: 'returned', output: JSON.stringify(report.output ?? null) };
+}
+
+/** Whether such a report, and not an operator, has ended the task. */
+export const hasEndedWith = ({ status, reason }: Task, type: Report['type']): boolean =>
+  type === 'task.skipped' ? reason === 'skipped' : type === 'task.completed' && status === 'completed' && !reason;
 
 /** The response for an error, without its stack. */
 export function refused(error: unknown): Extract<ReportResponse, { status: 'refused' }> {

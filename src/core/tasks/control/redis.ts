@@ -1,18 +1,20 @@
 // The Redis implementation of store.ts.
 
 import type { PriorityClass } from '../../../base/priority.js';
-import { loadScript, type Reply } from '../../../base/redis/script.js';
-import { asSelected } from '../../queue/graph/cancellation/redis.js';
-import { readyTasks } from '../../queue/task/answers.js';
+import { jsonForLua, loadScript, type Reply } from '../../../base/redis/script.js';
+import { unlessArchived } from '../../ports/archive/refusal.js';
+import { asSelected, markOf } from '../../queue/graph/cancellation/redis.js';
+import { type Released, readyTasks, releasedTasks } from '../../queue/task/answers.js';
 import type { TaskConnection } from '../../queue/task/connection.js';
 import { answerFields } from '../rules/approvals.js';
-import type { ApprovalAnswered, BacklogAnswer, PriorityAnswer, TaskControlStore } from './store.js';
+import type { ApprovalAnswered, BacklogAnswer, PriorityAnswer, ResolveAnswer, TaskControlStore } from './store.js';
 
 const FOLDER = 'core/tasks/control';
 const scripts = {
   move: loadScript(FOLDER, 'move'),
   runNow: loadScript(FOLDER, 'run-now'),
   setPriority: loadScript(FOLDER, 'set-priority'),
+  resolve: loadScript(FOLDER, 'resolve'),
   approve: loadScript(FOLDER, 'approve'),
 };
 
@@ -39,6 +41,11 @@ export function redisControl({ execute, batched }: TaskConnection): TaskControlS
       return backlogAnswer(await runNow([id, ...asSelected(conditions)]));
     },
 
+    async resolve({ id, outcome, decision, by }) {
+      const reply = await execute(scripts.resolve, [id, jsonForLua(outcome), JSON.stringify(decision) ?? '', by]);
+      return resolveAnswer(unlessArchived(reply) as Reply[]);
+    },
+
     async approve(id, given = {}) {
       const shown = [given.question, given.risk, given.decision].map((value) => JSON.stringify(value) ?? '');
       const args = [id, given.key ?? '', given.refuse === true ? 1 : 0, answerFields(given), ...shown];
@@ -46,6 +53,15 @@ export function redisControl({ execute, batched }: TaskConnection): TaskControlS
       return approvalAnswered(await execute(scripts.approve, args));
     },
   };
+}
+
+function resolveAnswer([name, ...rest]: Reply[]): ResolveAnswer {
+  const outcome = name as ResolveAnswer['outcome'];
+  if (outcome === 'ended') return { outcome, state: rest[0] as string, reason: rest[1] as string };
+  if (outcome !== 'resolved') return { outcome };
+  const [state, [root, mark], ...released] = rest as [string, [root?: string, mark?: string], ...Released];
+  const marked = root === undefined ? undefined : { root, mark: markOf(mark!) };
+  return { outcome, state, ...(marked && { marked }), released: releasedTasks(released) };
 }
 
 function priorityAnswer(reply: Reply): PriorityAnswer {

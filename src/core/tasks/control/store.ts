@@ -1,8 +1,9 @@
 // The part of the task store that operators' repairs and decisions use.
 
 import type { PriorityClass } from '../../../base/priority.js';
-import type { AsSelected } from '../../queue/graph/cancellation/store.js';
-import type { ApprovalAnswer, ReadyTask } from '../../queue/task/store-types.js';
+import type { Decision } from '../../journal/decisions.js';
+import type { AsSelected, Marked } from '../../queue/graph/cancellation/store.js';
+import type { ApprovalAnswer, ReadyTask, SettleAnswer } from '../../queue/task/store-types.js';
 
 export interface TaskMove extends AsSelected {
   readonly id: string;
@@ -44,6 +45,31 @@ export interface ApprovalAnswered {
   readonly capability: string;
 }
 
+/** Skips or completes a task for an operator. */
+export interface Resolution {
+  readonly id: string;
+  /** See graph/fixed-outcome.lua. `error` and `output` are JSON. */
+  readonly outcome: {
+    readonly state: 'completed' | 'cancelled';
+    readonly reason: string;
+    readonly error?: string;
+    readonly output?: string;
+    readonly is_blob?: true;
+  };
+  readonly by: string;
+  /** Recorded for the journal if the call takes effect. */
+  readonly decision?: Decision;
+}
+
+export type ResolveAnswer =
+  /** `state` is the previous one. The caller should sweep `marked`. `released.ended` has the task, if it has ended. */
+  | { readonly outcome: 'resolved'; readonly state: string; readonly marked?: Marked; readonly released: SettleAnswer }
+  /** It has another outcome, or will have. */
+  | { readonly outcome: 'ended'; readonly state: string; readonly reason: string }
+  /** As for a redrive. */
+  | { readonly outcome: 'more' }
+  | { readonly outcome: 'fell' | 'stopping' | 'unknown' };
+
 /** Changes an unfinished task from outside its handler. */
 export interface TaskControlStore {
   /** Moves a waiting task to another class. It keeps its age, and its earlier messages become obsolete. */
@@ -52,5 +78,10 @@ export interface TaskControlStore {
   move(request: TaskMove): Promise<BacklogAnswer>;
   /** Ends the delay of a scheduled or retrying task. */
   runNow(id: string, conditions?: AsSelected): Promise<BacklogAnswer>;
+  /**
+   * Ends an unfinished or dead task so that its dependents start, and revives those that failed with it. A task that
+   * waits for dependencies ends once they let it pass.
+   */
+  resolve(resolution: Resolution): Promise<ResolveAnswer>;
   approve(id: string, answer?: ApprovalAnswer): Promise<ApprovalAnswered>;
 }

@@ -16,6 +16,7 @@ import { patternNameOf } from '../../queue/task/rules/of-pattern.js';
 import { splitLines } from '../../queue/task/rules/tool-errors.js';
 import type { Overdue } from '../../queue/timers/store.js';
 import type { FailureRule, Labels, PastAttempt, Run, Task, TaskOutcome, TaskState } from '../contract.js';
+import { isSkipped } from '../contract.js';
 import type { ListedRun, PageFilter, RunFilter } from './store.js';
 
 type TaskFields = Values<typeof TASK>;
@@ -343,11 +344,11 @@ export const isNewer = (one: RunCursor, other: RunCursor): boolean =>
 
 /** A standalone task, shown as a run of one task. What a child inherits does not describe its run. */
 export function runOfOne(
-  task: Pick<Task, 'id' | 'status' | 'submitted_at' | 'finished_at' | 'parent' | 'labels' | 'budgeted'>,
+  task: Pick<Task, 'id' | 'status' | 'reason' | 'submitted_at' | 'finished_at' | 'parent' | 'labels' | 'budgeted'>,
 ): Run {
   const { labels = {}, budgeted } = task.parent === undefined ? task : {};
   const final = task.finished_at !== undefined;
-  const completed = task.status === 'completed';
+  const completed = task.status === 'completed' || isSkipped(task);
   return {
     id: task.id,
     status: !final ? 'running' : completed ? 'completed' : 'failed',

@@ -72,7 +72,7 @@ end
 
 local function blank(id)
   local key = KEY.task(id)
-  local task = HMGET(key, TASK.state, TASK.finished_at, TASK.capability, TASK.attempt, TASK.in_run, TASK.tenant)
+  local task = read_task(id)
   if not task.finished_at or is_archived(id) then return true end
   unindex(id, task)
   lazy.tombstones.add(id)
@@ -84,8 +84,9 @@ local function blank(id)
   local ending = '"completed","output":null'
   if task.state ~= 'completed' then
     -- A task that was cancelled by request cannot be replayed, neither alone nor with a dependency.
-    ending = '"cancelled","reason":"cancelled_by_request"'
-    redis.call('HSET', key, TASK.state, 'cancelled', TASK.reason, 'cancelled_by_request')
+    local reason = is_failure(task.state, task.reason) and 'cancelled_by_request' or task.reason
+    ending = '"cancelled","reason":"' .. reason .. '"'
+    redis.call('HSET', key, TASK.state, 'cancelled', TASK.reason, reason)
   end
   redis.call(
     'SET',

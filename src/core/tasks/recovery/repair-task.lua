@@ -175,8 +175,8 @@ local function restore_open(after)
   local waits = false
   for _, entry in ipairs(after) do
     local rule, key = decode_edge(entry)
-    local parent_state = redis.call('HGET', KEY.task(join(run, key)), TASK.state)
-    if not (parent_state == 'completed' or (rule == 'c' and is_over(parent_state))) then
+    local parent = HMGET(KEY.task(join(run, key)), TASK.state, TASK.reason)
+    if not (is_passed(parent.state, parent.reason) or (rule == 'c' and is_over(parent.state))) then
       redis.call('SADD', open, key)
       add_to_dependents(rule, key)
       waits = true

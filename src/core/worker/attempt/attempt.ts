@@ -7,6 +7,8 @@ import type { RetryPolicy } from '../../../base/async/retry.js';
 import { inBackground, reportFailure } from '../../../base/async/service.js';
 import type { Calls, HandlerCalls } from '../../../base/calls.js';
 import type { StoredLevel } from '../../../base/defaults.js';
+import { clip } from '../../../base/clip.js';
+import { MAX_SKIP_REASON } from '../../tasks/contract.js';
 import { InvalidInput, NotSupported } from '../../../base/errors/errors.js';
 import { splitTaskId } from '../../../base/names.js';
 import { type Priority, toPriority } from '../../../base/priority.js';
@@ -126,6 +128,8 @@ export class Attempt implements Context, Host {
   explain: ((error: unknown) => void) | undefined;
   /** The input has matched its schema, so a later INVALID_INPUT is about something else. */
   hasCalledHandler = false;
+  /** Set by skip(). Whatever the handler then returns is ignored. */
+  skipReason: string | undefined;
   /** Set by a library whose handler resumes from its own records, and so waits without memory. */
   resumesFromRecords = false;
   /** Set by the executor. */
@@ -372,6 +376,14 @@ export class Attempt implements Context, Host {
 
   readonly dependencies = (): Promise<Record<string, unknown>> =>
     this.gate.pass(() => dependenciesOf(this.#deps, this.id, this.signal, this.readUntrusted));
+
+  /** It does not throw, so that no catch block, breaker or middleware takes it for a failure. Its type fits any result. */
+  readonly skip = (reason: string): never => {
+    if (this.flow !== undefined) throw NotSupported('A workflow cannot skip its task', 'Return a result instead');
+    if (typeof reason !== 'string' || reason === '') throw InvalidInput('The reason of skip()', 'it must be a string');
+    this.skipReason = clip(reason, MAX_SKIP_REASON);
+    return undefined as never;
+  };
 
   readonly progress: Context['progress'] = (fraction, note) => this.gate.pass(() => this.#progress(fraction, note));
 

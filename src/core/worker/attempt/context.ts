@@ -88,6 +88,12 @@ export interface Context {
    */
   dependencies(this: void): Promise<Record<string, unknown>>;
   /**
+   * Ends this branch of the run: `return context.skip('nothing to upgrade')`. When the handler returns, the task is
+   * cancelled with the reason 'skipped', and so are its dependents, except those with the rule 'continue'. The run does not
+   * fail. Throws NOT_SUPPORTED in a workflow or a request.
+   */
+  skip(this: void, reason: string): never;
+  /**
    * Reports progress from 0 to 1. Rejects with LEASE_LOST if another attempt took over; the handler should then stop.
    */
   progress(this: void, fraction: number, note?: string): Promise<void>;

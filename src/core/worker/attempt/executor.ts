@@ -357,7 +357,7 @@ export class Executor {
     if (resources.waits !== undefined) await this.#closeWaits();
     if (resources.operations !== undefined && !this.#lifetime.isAborted)
       for (const warning of resources.operations.warnings()) this.attempt.warn(warning);
-    return { kind: 'returned', output };
+    return { kind: 'returned', output, skipReason: this.attempt.skipReason };
   }
 
   async #threw(thrown: unknown): Promise<AttemptEnd> {

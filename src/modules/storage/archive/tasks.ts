@@ -232,6 +232,7 @@ function changes(live: TaskStore, access: ArchiveAccess): Partial<TaskStore> {
     submit: (...args) => access.change(() => live.submit(...args)),
     submitRun: (...args) => access.change(() => live.submitRun(...args)),
     redrive: (redrive) => of(redrive.id, () => live.redrive(redrive), true),
+    resolve: (resolution) => of(resolution.id, () => live.resolve(resolution), true),
     retire: (id, workflow) => of(id, () => live.retire(id, workflow)),
     oweReply: (id, request) => of(id, () => live.oweReply(id, request)),
     // A task that died while it waited for an approval can receive that before its replay.

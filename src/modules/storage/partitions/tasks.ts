@@ -80,6 +80,7 @@ const BY_ITS_ID = [
   'observe',
   'redrive',
   'repin',
+  'resolve',
   'resumeCached',
   'resumeResident',
 ] as const;

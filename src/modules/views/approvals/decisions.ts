@@ -33,14 +33,15 @@ export async function readDecisions(
   const found: JournalEntry[] = [];
   let next = before;
   const filter = { of: 'decisions', tenant } as const;
+  const isAnswer = (entry: JournalEntry): boolean => entry.action in OUTCOMES && matches(entry, filter);
   const rejections = new Rejections();
   // The rejection of an approval may be on the previous page.
   const newer = before === undefined ? [] : await stores.journal.read({ limit: PAGE, after: before, filter });
-  for (const entry of newer.toReversed()) if (matches(entry, filter)) rejections.read(entry);
+  for (const entry of newer.toReversed()) if (isAnswer(entry)) rejections.read(entry);
   // A tenant's search does not stop early, since its cursor would be the id of another tenant's entry.
   for (let read = 0; (read < MAX_READ || tenant !== undefined) && found.length <= limit; read += PAGE) {
     const page = await stores.journal.read({ limit: PAGE, before: next, filter });
-    found.push(...page.toReversed().filter((entry) => matches(entry, filter) && rejections.read(entry)));
+    found.push(...page.toReversed().filter((entry) => isAnswer(entry) && rejections.read(entry)));
     next = page.length < PAGE ? undefined : page[0]!.id;
     if (next === undefined) break;
   }

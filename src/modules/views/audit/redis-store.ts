@@ -14,7 +14,7 @@ import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../../core/catalog.js';
 import { RUN, TASK } from '../../../core/policies/keys.js';
 import { isConfirmed, RECHECK_MS, undeferred } from '../../../core/queue/deliver/rules/outbox.js';
-import { isFinal } from '../../../core/tasks/contract.js';
+import { isFinal, isSkipped } from '../../../core/tasks/contract.js';
 import { replies } from '../../../core/tasks/queries/reading.js';
 import { type TaskReply, toTaskSnapshot } from './replies.js';
 import type { AuditStore, DependencySnapshot, RunSnapshot, TaskSnapshot, TaskSubject, UnclaimedTask } from './store.js';
@@ -167,14 +167,14 @@ export class RedisAuditStore implements AuditStore {
     for (let from = 0; ; from += PAGE) {
       const members = await withStoreErrors(() => this.#redis.lrange(this.#keys.members(run), from, from + PAGE - 1));
       const pipeline = this.#redis.pipeline();
-      for (const key of members) pipeline.hget(this.#keys.task(joinTaskId(run, key)), TASK.state.stored);
+      for (const key of members) pipeline.hmget(this.#keys.task(joinTaskId(run, key)), TASK.state.stored, TASK.reason.stored);
       const states = await withStoreErrors(() => replies(pipeline));
-      for (const state of states as (NonNullable<DependencySnapshot['state']> | null)[]) {
+      for (const [state, reason] of states as [NonNullable<DependencySnapshot['state']> | null, string | null][]) {
         if (state === null) continue;
         counted.stored += 1;
         if (!isFinal(state)) continue;
         counted.over += 1;
-        if (state !== 'completed') counted.finishedFailed += 1;
+        if (state !== 'completed' && !isSkipped({ reason })) counted.finishedFailed += 1;
       }
       if (members.length < PAGE) return counted;
     }

@@ -3,7 +3,7 @@
 import type { TreeTask } from '../../../core/queue/task/lookup.js';
 import { RUN_PATTERN } from '../../../core/queue/task/rules/of-pattern.js';
 import type { CoreReader } from '../../../core/stores.js';
-import { isFinal, type Run } from '../../../core/tasks/contract.js';
+import { isFinal, isSkipped, type Run } from '../../../core/tasks/contract.js';
 import { findRoot } from '../../../core/tasks/views/list.js';
 import { type Pattern, pattern } from '../../automation/patterns/contract.js';
 import { readMembers } from '../tree/read.js';
@@ -65,6 +65,6 @@ function nameOfRun(root: string, top: readonly TreeTask[], run: Run | undefined)
 function stateOf(top: readonly TreeTask[], run: Run | undefined): Execution['state'] {
   if (run?.status === 'open' || top.some(({ status }) => !isFinal(status))) return 'running';
   if (top.some(({ status }) => status === 'dead')) return 'failed';
-  const isCancelled = top.some(({ status, reason }) => status === 'cancelled' && reason !== 'dependency_skipped');
+  const isCancelled = top.some((task) => task.status === 'cancelled' && task.reason !== 'dependency_skipped' && !isSkipped(task));
   return isCancelled ? 'cancelled' : 'completed';
 }

@@ -13,10 +13,10 @@ import { markOver } from '../../../core/queue/graph/cancellation/members.js';
 import { rootOfTask } from '../../../core/queue/task/lineage.js';
 import { findOrSurvivor } from '../../../core/queue/task/merged.js';
 import { isCompensation } from '../../../core/queue/task/rules/of-workflow.js';
-import { APPROVAL, ORDER } from '../../../core/queue/task/rules/reserved-keys.js';
+import { APPROVAL, FIXED_OUTCOME, ORDER } from '../../../core/queue/task/rules/reserved-keys.js';
 import type { CoreReader } from '../../../core/stores.js';
 import { dataTermsOf, questionsOf } from '../../../core/tasks/approvals/questions.js';
-import { isFinal, type Task } from '../../../core/tasks/contract.js';
+import { isFinal, isSkipped, type Task } from '../../../core/tasks/contract.js';
 import { findRefusal, refusalText } from '../../../core/tasks/refusals.js';
 import { remedyCommand } from '../../../core/tasks/replay/advice.js';
 import { Ancestry } from '../../../core/tasks/replay/ancestry.js';
@@ -97,13 +97,13 @@ const BLOCKING_STATES = [
 
 /** Whether the task is blocked only by other tasks, one of which is the actual cause. */
 const isBehindAnother = ({ status, waiting_for: targets }: Task): boolean =>
-  status === 'blocked' && targets.length > 0 && !targets.some((target) => target.startsWith('#'));
+  status === 'blocked' && targets.length > 0 && !targets.some((target) => target.startsWith('#') && target !== FIXED_OUTCOME);
 
 /** The task that a run waits for. If the run has ended, the task that failed first. */
 async function findBlocker({ tasks }: CoreReader, run: string): Promise<Task | undefined> {
   let best: Task | undefined;
   for await (const task of eachTask(tasks, { run, outline: true, limit: Number.POSITIVE_INFINITY })) {
-    if (best === undefined || rankOf(task) < rankOf(best) || best.status === 'completed') best = task;
+    if (best === undefined || rankOf(task) < rankOf(best) || (best.status === 'completed' && !isSkipped(task))) best = task;
     if (rankOf(best) === 0) break;
   }
   return best;
@@ -112,7 +112,7 @@ async function findBlocker({ tasks }: CoreReader, run: string): Promise<Task | u
 /** Lower for a task that says more about its run. */
 function rankOf(task: Task): number {
   const { length } = BLOCKING_STATES;
-  if (task.status === 'completed') return length + 2;
+  if (task.status === 'completed' || isSkipped(task)) return length + 2;
   if (isBehindAnother(task) || task.reason?.startsWith('dependency_')) return length + 1;
   return isFinal(task.status) ? length : BLOCKING_STATES.indexOf(task.status as never);
 }
@@ -302,7 +302,7 @@ async function failedDependency(stores: CoreReader, { run, after }: Task): Promi
   const keys = after.map((edge) => edge.task);
   for (const batch of inBatches(keys, MAX_RELATIVES)) {
     const some = await load(stores, run, batch);
-    const failed = some.filter(({ status }) => status === 'dead' || status === 'cancelled');
+    const failed = some.filter((one) => one.status === 'dead' || (one.status === 'cancelled' && !isSkipped(one)));
     if (failed.length > 0) return failed.find(({ reason }) => reason?.startsWith('dependency_') !== true) ?? failed[0];
   }
   return undefined;

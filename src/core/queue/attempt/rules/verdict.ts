@@ -1,6 +1,6 @@
 // An attempt ends when its handler returns, throws, times out or suspends, or when its agent stops. The verdict says
-// what then happens to the task: 'complete', 'retry', 'put_off' (a retry that counts no failure), 'die', 'suspend' or
-// 'hand_back'. Agents, reports and the rescuer all decide with these pure functions.
+// what then happens to the task: 'complete', 'skip', 'retry', 'put_off' (a retry that counts no failure), 'die',
+// 'suspend' or 'hand_back'. Agents, reports and the rescuer all decide with these pure functions.
 //
 // The store applies a verdict only if the attempt's fencing token is current, and ends a task whose retry would miss
 // its deadline (verdicts.lua).
@@ -9,6 +9,7 @@ import { exponentialMs } from '../../../../base/async/backoff.js';
 import { advisedMs, backoffMs, type RetryPolicy, rateLimitedMs } from '../../../../base/async/retry.js';
 import { type ErrorRecord, isNamedIn } from '../../../../base/errors/record.js';
 import type { RetryAdvice } from '../../../../base/errors/retry-advice.js';
+import { redactText } from '../../../../base/telemetry/redact.js';
 import type { TaskReason } from '../../../tasks/contract.js';
 import { APPROVAL } from '../../task/rules/reserved-keys.js';
 import type { Verdict } from '../store.js';
@@ -52,8 +53,8 @@ type Wait = Omit<Extract<Verdict, { do: 'suspend' }>, 'do' | 'hasRequested' | 'a
 
 /** How an attempt ended. */
 export type AttemptEnd =
-  /** `output` is JSON text. */
-  | { readonly kind: 'returned'; readonly output: string }
+  /** `output` is JSON text. With `skipReason`, the handler has ended its branch, and the output is ignored. */
+  | { readonly kind: 'returned'; readonly output: string; readonly skipReason?: string | undefined }
   /** `isUnstarted`: it was refused before its handler, so its limits get their tokens back. */
   | ({ readonly kind: 'failed'; readonly isUnstarted?: true } & Failure)
   | { readonly kind: 'timed_out'; readonly error: ErrorRecord; readonly breakerCall?: RetryAdvice['breakerCall'] }
@@ -100,7 +101,8 @@ export function verdictOf(end: AttemptEnd, about: SettleContext): Verdict {
 function decide(end: AttemptEnd, about: SettleContext): Verdict {
   switch (end.kind) {
     case 'returned':
-      return { do: 'complete', output: end.output };
+      if (end.skipReason === undefined) return { do: 'complete', output: end.output };
+      return { do: 'skip', error: { code: 'SKIPPED', message: redactText(end.skipReason) } };
     case 'suspended': {
       const { kind: _, hasProgressed: __, requestsOnce, ...wait } = end;
       const hasRequested = requestsOnce !== true && wait.for.some((target) => target.startsWith(`${APPROVAL}:`));

@@ -125,6 +125,19 @@ export function registerTasks(program: Command): void {
     .description('change the priority of a task that has not started or is between attempts')
     .runs(module, 'taskPriority');
   task
+    .command('skip')
+    .argument('<id>', 'an unfinished or dead task')
+    .description('skip a task; its dependents run without its result, and its run does not fail')
+    .requiredOption('--reason <text>', 'the reason, for the task and the journal')
+    .runs(() => import('./resolve.js'), 'taskSkip');
+  task
+    .command('complete')
+    .argument('<id>', 'an unfinished or dead task')
+    .description('complete a task with a result, in place of its handler')
+    .requiredOption('--result <json>', 'the result: JSON, @file, or - for stdin')
+    .requiredOption('--reason <text>', 'the reason, for the journal')
+    .runs(() => import('./resolve.js'), 'taskComplete');
+  task
     .command('approve')
     .use(asDecision)
     .description('approve a task that is awaiting approval, or all that match a filter')

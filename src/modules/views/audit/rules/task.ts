@@ -168,7 +168,7 @@ function checkDependencies(seen: TaskSnapshot, { state }: RecordSnapshot): Findi
   // While a run is being submitted, not all of its tasks are stored.
   if (state !== 'blocked' || seen.run === 'open') return [];
   return seen.edges.flatMap((edge: DependencySnapshot) => {
-    if (edge.key === APPROVAL || edge.key === ORDER) return [];
+    if (edge.key.startsWith('#')) return [];
     if (edge.state === undefined) {
       const next = `muster task cancel ${seen.id}`;
       return [found(seen, 'dependency', `it waits for '${edge.key}', which is not stored`, { next })];

@@ -6,8 +6,8 @@ import { count, endSentence, list } from '../../../../base/wording.js';
 import { cancelledText } from '../../../../core/queue/graph/cancellation/rules.js';
 import { queueOfRequest } from '../../../../core/queue/replies/request.js';
 import { retiredText } from '../../../../core/queue/task/rules/of-workflow.js';
-import { MESSAGE_EXPIRED } from '../../../../core/queue/task/rules/states.js';
-import { TASK_REASONS, type TaskReason } from '../../../../core/tasks/contract.js';
+import { COMPLETED_BY_REQUEST, MESSAGE_EXPIRED } from '../../../../core/queue/task/rules/states.js';
+import { isSkipped, TASK_REASONS, type TaskReason } from '../../../../core/tasks/contract.js';
 import { isFaultOfCode, supersededAdvice } from '../../../../core/tasks/replay/advice.js';
 import { attemptsBegun, countedAttempt, endedByWaiting } from '../../../../core/tasks/rules/attempt-count.js';
 import { quotedFailure, withoutStepIds } from '../../../../core/tasks/rules/error-line.js';
@@ -50,7 +50,7 @@ function explainEnd(snapshot: StoredTaskSnapshot): Explained {
   if (task.status === 'completed') return { reason: 'completed', sentence: completed(snapshot), facts };
   const known = TASK_REASONS.find((reason) => reason === task.reason);
   const state = task.status === 'dead' ? 'dead' : 'cancelled';
-  const word = state === 'dead' ? 'Failed' : 'Cancelled';
+  const word = state === 'dead' ? 'Failed' : isSkipped(task) ? 'Skipped' : 'Cancelled';
   const text = known === undefined ? 'no reason was recorded' : REASONS[known](snapshot);
   const retired =
     task.retired_by === undefined ? '' : `. It cannot be replayed: ${retiredText(task.id, task.retired_by)}`;
@@ -64,6 +64,8 @@ function explainEnd(snapshot: StoredTaskSnapshot): Explained {
 }
 
 function completed({ task, nowMs }: StoredTaskSnapshot): string {
+  if (task.reason === COMPLETED_BY_REQUEST)
+    return `Completed ${durationSince(task.finished_at, nowMs)} ago: an operator supplied its result; 'muster journal --object ${task.id}' shows who, and why`;
   const ranMs = msSince(task.started_at, Date.parse(task.finished_at ?? ''));
   const waitedMs = msSince(task.ready_at, Date.parse(task.started_at ?? ''));
   const by = task.agent === undefined ? '' : ` by ${task.agent}`;
@@ -103,6 +105,9 @@ const REASONS: Readonly<Record<TaskReason, (snapshot: StoredTaskSnapshot) => str
   dependency_failed: (snapshot) => failedWith(snapshot, 'it depends on'),
   dependency_cancelled: (snapshot) => failedWith(snapshot, 'it depends on'),
   dependency_skipped: (snapshot) => failedWith(snapshot, 'it was skipped because of'),
+  skipped: (snapshot) =>
+    `${snapshot.task.attempt === 0 ? '' : 'its handler ended the branch: '}${errorText(snapshot, snapshot.task.error?.message ?? '')}`,
+  skipped_by_request: (snapshot) => errorText(snapshot, snapshot.task.error?.message ?? 'an operator skipped it'),
   refused: (snapshot) => errorText(snapshot, snapshot.task.error?.message ?? 'its approval was refused'),
   tree_cancelled: (snapshot) =>
     `${snapshot.mark === undefined ? 'an ancestor was cancelled with its descendants' : cancelledText(snapshot.mark)}${whileWaiting(snapshot)}`,
@@ -136,7 +141,7 @@ function lastError(snapshot: StoredTaskSnapshot): string {
 
 function failedWith(snapshot: StoredTaskSnapshot, how: string): string {
   const { dependencies, origin, task } = snapshot;
-  const fallen = dependencies.filter((one) => one.status === 'dead' || one.status === 'cancelled');
+  const fallen = dependencies.filter((one) => one.status === 'dead' || (one.status === 'cancelled' && !isSkipped(one)));
   const direct = fallen.length === 0 ? task.after.map((edge) => edge.task) : fallen.map(name);
   const begun =
     origin === undefined || fallen.some((one) => one.id === origin.id) ? '' : `; the root cause is ${name(origin)}`;

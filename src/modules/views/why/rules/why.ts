@@ -8,7 +8,7 @@ import { count, endSentence, list, shorten } from '../../../../base/wording.js';
 import { CHANGED_CODE_ERRORS, OUTAGE_WAIT, RATE_LIMIT_WAIT } from '../../../../core/queue/attempt/rules/verdict.js';
 import { cancelledText } from '../../../../core/queue/graph/cancellation/rules.js';
 import { RESUMED, undoneBy } from '../../../../core/queue/task/rules/of-workflow.js';
-import { APPROVAL, ORDER } from '../../../../core/queue/task/rules/reserved-keys.js';
+import { APPROVAL, FIXED_OUTCOME, ORDER } from '../../../../core/queue/task/rules/reserved-keys.js';
 import { chainText, UNTRUSTED_APPROVAL } from '../../../../core/queue/task/untrusted/rules.js';
 import { STALL_ADVICE } from '../../../../core/registry/stalls.js';
 import { approveCommand } from '../../../../core/tasks/approvals/command.js';
@@ -150,7 +150,7 @@ function explain(snapshot: StoredTaskSnapshot): Explained {
 function explainBlocked(snapshot: StoredTaskSnapshot): Explained {
   const { task, dependencies, nowMs } = snapshot;
   const waited = durationSince(task.submitted_at, nowMs);
-  const keys = task.waiting_for.filter((key) => key !== APPROVAL && key !== ORDER);
+  const keys = task.waiting_for.filter((key) => !key.startsWith('#'));
   const approval = task.waiting_for.includes(APPROVAL);
   const isBehind = task.waiting_for.includes(ORDER);
   if (isBehind && keys.length === 0) return explainOrdered(snapshot);
@@ -172,7 +172,8 @@ function explainBlocked(snapshot: StoredTaskSnapshot): Explained {
   }
   const open = dependencies.filter((dependency) => keys.includes(keyOf(dependency.id)));
   const named = open.map((dependency) => `'${keyOf(dependency.id)}' (${stateName(dependency.status)})`);
-  const also = `${isBehind ? ', and for the earlier tasks of its order key' : ''}${approval ? ', and then on an approval' : ''}`;
+  const fixed = task.waiting_for.includes(FIXED_OUTCOME) ? '; it is then skipped or completed, without running' : '';
+  const also = `${isBehind ? ', and for the earlier tasks of its order key' : ''}${approval ? ', and then on an approval' : ''}${fixed}`;
   const of = `${keys.length} of ${count(Math.max(task.after.length, keys.length), 'task')}`;
   return {
     reason: 'blocked_on_dependencies',

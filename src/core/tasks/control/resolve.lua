@@ -1,0 +1,57 @@
+#!lua flags=allow-oom
+-- Skips or completes an unfinished or dead task for an operator. Its dependents then start, including those that have
+-- failed with it. A running handler is stopped and its descendants are cancelled, as in cancel.lua.
+--
+-- ARGV[4..]:
+--   id
+--   outcome: JSON, see fixed-outcome.lua
+--   decision: JSON for the journal | ''
+--   requester: for the mark of its descendants
+-- Reply; see ResolveAnswer in store.ts:
+--   {"resolved", previous state, {root, mark} | {} if no mark was stored, {tasks that are now ready},
+--     {tasks that ended}, 1 if more dependents must be released | 0}
+--   {"ended", state, reason}
+--   {"more"} | {"fell"} | {"stopping"} | {"unknown"} | {"archived", id}
+
+-- @include core/queue/task/prelude
+-- @include core/ledger/outbox
+-- @include core/ports/archive/marks
+-- @lazy core/queue/waits/suspended
+-- @include core/queue/graph/finish-task
+-- @include core/queue/dead-letters/reopen
+
+local id, outcome_json, decision, requester = unpack(ARGV, 4, 7)
+if is_archived(id) then return { 'archived', id } end
+local task, outcome = read_task(id), cjson.decode(outcome_json)
+local state = task.state
+if not state or is_open(id) or is_half_deleted(id, task) then return { 'unknown' } end
+local has_fallen = ended_by_dependency(state, task.reason) or state == 'dead' and (tonumber(task.failed_dependencies) or 0) > 0
+if has_fallen then return { 'fell' } end
+if state == 'completed' or state == 'cancelled' or task.retired_by then return { 'ended', state, task.reason or '' } end
+local stored = lazy.fixed_outcome.read(id)
+if stored then return { 'ended', stored.state, stored.reason } end
+
+if state == 'dead' then
+  if lazy.grace.lasts(id, task) then return { 'stopping' } end
+  if not reopen_dead(id, task) then return { 'more' } end
+  store_waiting(id, 'blocked')
+end
+record_decision(decision)
+
+local has_handler = state == 'running' or state ~= 'dead' and task.resident ~= nil
+local is_stopping = has_handler and lazy.grace.begin(id, task)
+local marked = { cancel_descendants(id, task, requester) }
+local ready, ended, parents = {}, {}, {}
+if state == 'blocked' or state == 'dead' then
+  lazy.fixed_outcome.store(id, task, outcome)
+  if redis.call('SCARD', KEY.open(id)) == 1 then lazy.fixed_outcome.apply_stored(id, task, parents, ended) end
+else
+  lazy.fixed_outcome.apply(id, outcome, parents, ended, is_stopping)
+end
+if has_handler then notify(task.holder, '{"kind":"cancel","id":"' .. id .. '","reason":"' .. outcome.reason .. '"}') end
+local more, budget = release_dependents(parents, BUDGET, ready, ended)
+policies.admit(budget, ready)
+resume_waiters(ready)
+policies.flush()
+flush_notices()
+return { 'resolved', state, marked, ready, ended, more }

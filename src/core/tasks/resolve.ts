@@ -1,0 +1,97 @@
+// Skips a task, or completes it with a result, for an operator. In both cases its dependents start, and its run does not
+// fail because of it.
+
+import { InvalidInput } from '../../base/errors/errors.js';
+import { encodeResult } from '../../base/json/encode.js';
+import { redactText } from '../../base/telemetry/redact.js';
+import type { CoreInstance } from '../instance.js';
+import { type Decider, recordable } from '../journal/decisions.js';
+import { requireAccess } from '../permissions.js';
+import { deadLetterIdOf } from '../queue/dead-letters/message.js';
+import { OutcomeFixed, TaskNotFound } from '../queue/task/errors.js';
+import { rootOfTask } from '../queue/task/lineage.js';
+import { COMPLETED_BY_REQUEST } from '../queue/task/rules/states.js';
+import { decisionAbout } from './approvals/decision.js';
+import type { Task } from './contract.js';
+import type { Resolution, ResolveAnswer } from './control/store.js';
+
+/** Without `completion`, the task is skipped. */
+export interface ResolveRequest extends Decider {
+  readonly reason: string;
+  readonly completion?: { readonly result: unknown } | undefined;
+}
+
+/** Resolves to false if an earlier call has done the same. Rejects with TASK_NOT_FOUND, OUTCOME_FIXED or INVALID_INPUT. */
+export async function resolveTask(instance: CoreInstance, id: string, request: ResolveRequest): Promise<boolean> {
+  const { ports, taskCommands, backup } = instance;
+  const { completion, ...decider } = request;
+  const task = (await ports.tasks.find(id)) ?? ((await backup?.recover(id)) ? await ports.tasks.find(id) : undefined);
+  if (task === undefined) throw TaskNotFound(id);
+  if (task.status === 'dead') await requireAccess(ports, 'deadLetters', `Resolving the dead task '${id}'`);
+  const outcome = completion ? await completed(instance, task, completion.result) : skipped(request);
+  const decision = await decisionAbout(ports, id, {
+    ...decider,
+    action: completion ? 'task.complete' : 'task.skip',
+    object: id,
+    details: { before: { status: task.status }, ...(completion && { result: recordable(completion.result) }) },
+  });
+  const resolution = { id, outcome, by: request.by, decision: { ...decision, ifStart: undefined } };
+  let answer = await ports.tasks.resolve(resolution);
+  while (answer.outcome === 'more') answer = await ports.tasks.resolve(resolution);
+  if (answer.outcome === 'ended' && answer.reason === outcome.reason) return false;
+  if (answer.outcome !== 'resolved') throw refusalOf(id, answer);
+  await Promise.all([
+    taskCommands.followEnd(id, answer),
+    answer.marked && taskCommands.trees.cancelBelow(answer.marked),
+    task.status === 'dead' && settleLetter(instance, task),
+    ports.journal.flush(),
+  ]);
+  return true;
+}
+
+function skipped({ by, reason }: ResolveRequest): Resolution['outcome'] {
+  const error = { code: 'SKIPPED', message: `${by} skipped it: ${redactText(reason)}` };
+  return { state: 'cancelled', reason: 'skipped_by_request', error: JSON.stringify(error) };
+}
+
+async function completed(instance: CoreInstance, task: Task, result: unknown): Promise<Resolution['outcome']> {
+  const { values } = instance;
+  const what = `The result of task '${task.id}'`;
+  const output = encodeResult(result, what);
+  const problems = await problemsOf(instance, task.capability, JSON.parse(output));
+  if (problems.length > 0) throw InvalidInput(what, problems.join('; '));
+  const outcome = { state: 'completed', reason: COMPLETED_BY_REQUEST, output } as const;
+  if (!values.isLarge(output)) return outcome;
+  await values.checkSize(what, output);
+  const ref = await values.offload(rootOfTask(task), output);
+  return ref === undefined ? outcome : { ...outcome, output: JSON.stringify(ref), is_blob: true };
+}
+
+/** A result is valid if any registered agent could have returned it. */
+async function problemsOf(instance: CoreInstance, capability: string, result: unknown): Promise<readonly string[]> {
+  // Loaded on first use, since the validator is large.
+  const { checkAgainst } = require('../../base/json/schema.js') as typeof import('../../base/json/schema.js');
+  const offers = (await instance.agents()).byCapability(capability).flatMap(({ capabilities }) => capabilities);
+  const verdicts = offers.filter(({ name }) => name === capability).map((offer) => checkAgainst(offer.result ?? {}, result));
+  return verdicts.find((problems) => problems.length === 0) ?? verdicts[0] ?? [];
+}
+
+/** The script has invalidated the dead letter. This removes it from the index, and so from the counts. */
+function settleLetter({ ports }: CoreInstance, { id, deaths = 0, finished_at }: Task): Promise<unknown> {
+  const letter = { id: deadLetterIdOf(id, deaths), task: id, death: deaths, diedAt: Date.parse(finished_at!) };
+  return ports.letters.settle([letter], 'redriven');
+}
+
+function refusalOf(id: string, answer: Exclude<ResolveAnswer, { outcome: 'resolved' | 'more' }>): Error {
+  switch (answer.outcome) {
+    case 'unknown':
+      return TaskNotFound(id);
+    case 'fell':
+      return OutcomeFixed(id, 'one of its dependencies has not completed, so skip, complete or replay that task first');
+    case 'stopping':
+      return OutcomeFixed(id, 'its handler may still be running, so try again when that has returned');
+    case 'ended':
+      if (answer.state === 'dead') return OutcomeFixed(id, 'its workflow has retried the step with another task');
+      return OutcomeFixed(id, `it is ${answer.state} already${answer.reason && ` (${answer.reason})`}`);
+  }
+}
