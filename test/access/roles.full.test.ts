@@ -181,6 +181,7 @@ describe('objects of an agent', () => {
     extendAttempt: { token: 1, seconds: 1 },
     markUntrusted: { token: 1, source: 'web' },
     readRecentOutcomes: { token: 1 },
+    skipBranch: { token: 1, reason: 'x' },
     failTask: { token: 1, error: { code: 'X', message: 'x' } },
     reportSpending: { token: 1, used: { usd: 1 } },
     reserveBudget: { token: 1, key: 'a', amounts: {} },

@@ -76,6 +76,8 @@ export async function sdkCalls(admin: Client, name: string): Promise<Calls> {
     setPriority: async (c) => c.setPriority(await blocked(), 'P0'),
     approve: async (c) => c.approve(await blocked()),
     refuse: async (c) => c.refuse(await blocked(), { reason: 'no' }),
+    skip: async (c) => c.skip(await blocked(), { reason: 'no' }),
+    complete: async (c) => c.complete(await blocked(), null, { reason: 'done' }),
     approvals: (c) => c.approvals(),
     costs: (c) => c.costs(),
     task: (c) => c.task(dead),

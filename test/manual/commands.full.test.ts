@@ -92,7 +92,8 @@ async function aDeadLetter(input: object, options = {}): Promise<string> {
 
 it.each([
   ['limits', example('guides/limits', "limits.set('customer:*'")],
-  ['delays', example('guides/scheduling', 'nobody-offers-this')],
+  ['delays', example('guides/scheduling', 'deadlineMs')],
+  ['expiration', example('guides/scheduling', 'expirationMs')],
   ['schedules', example('guides/scheduling', 'client.schedules.add')],
   ['unique keys', example('guides/ordering', 'again.deduplicated')],
   ['debouncing', example('guides/ordering', 'debounceMs')],
@@ -130,6 +131,14 @@ it('caps', async () => {
   expect((await printedBy(example('operations/backlog', 'queue cap')))[2]).toMatch(
     /(?=.*tenant:acme)(?=.*capability:export)/s,
   );
+});
+
+it('skipping and completing a task', async () => {
+  const [skip, complete] = example('guides/runs', 'task skip').split('\n');
+  const [skipped, completed] = [await w.client.submit('unoffered'), await w.client.submit('unoffered')];
+  expect(await printedBy(skip!, { ID: skipped.id })).toEqual([has('is skipped')]);
+  await run(complete!, { ID: completed.id });
+  expect(await w.client.result(completed)).toEqual({ passed: 12 });
 });
 
 it('approvals', async () => {

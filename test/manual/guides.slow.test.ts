@@ -173,6 +173,12 @@ it('a changed priority applies to a waiting task', async () => {
   expect(await taskOf(task)).toMatchObject({ priority: 'P0' });
 });
 
+it('a scan that finds nothing ends its branch', async () => {
+  const { scan } = await follow(example('guides/runs', 'context.skip'), 'scan');
+  await join(scan);
+  expect(await outcome(await start('scan', { outdated: [] }))).toMatchObject({ reason: 'skipped' });
+});
+
 it("a workflow's files outlast its wait", async () => {
   const published: string[] = [];
   const { report } = await follow(example('guides/large-values', 'flow.context.workspace'), 'report', {

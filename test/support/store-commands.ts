@@ -87,6 +87,7 @@ const commands = {
   }),
   popFinishedRuns: onStore((s, c: Limited) => s.popFinishedRuns(c.limit)),
   redrive: onStore((s, c: Arg<'redrive'>) => s.redrive(c)),
+  resolve: onStore((s, c: Arg<'resolve'>) => s.resolve(c)),
   move: onStore((s, c: Arg<'move'>) => s.move(c)),
   runNow: onStore((s, c: { id: string } & NonNullable<Arg<'runNow', 1>>) => s.runNow(c.id, c)),
   setPriority: onStore((s, c: { id: string; priority: Arg<'setPriority', 1> }) => s.setPriority(c.id, c.priority)),

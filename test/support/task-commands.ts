@@ -506,6 +506,7 @@ function randomVerdict(chance: Chance, model: TaskModel, id: string): Settlement
       ...maybe(chance, 'reads', chance.some([...SINGLES, 'r0.a', 'r1.b'], 3), 0.5),
     };
   }
+  if (draw < 0.84) return { do: 'skip', error };
   if (draw < 0.9)
     return {
       do: 'die',
@@ -543,7 +544,16 @@ function randomDeaths(chance: Chance, model: TaskModel): TaskDeath[] {
   return some.map((id) => ({ id, death: chance.hit(0.8) ? model.tasks.get(id)!.deaths : 1 }));
 }
 
+export const RESOLUTIONS = {
+  skip: { state: 'cancelled', reason: 'skipped_by_request' },
+  complete: { state: 'completed', reason: 'completed_by_request', output: '"ok"' },
+} as const;
+
 function randomRedrive(chance: Chance, model: TaskModel): Command {
+  if (chance.hit(0.2)) {
+    const id = anyTask(chance, model, 'blocked', 'scheduled', 'limited', 'ready', 'running', 'suspended', 'retrying', 'dead');
+    return { do: 'resolve', id, outcome: chance.one(Object.values(RESOLUTIONS)), by: 'olga' };
+  }
   if (chance.hit(0.4)) {
     const waiting = anyTask(chance, model, 'blocked', 'scheduled', 'limited', 'ready', 'retrying', 'suspended');
     if (chance.hit(0.5)) return backlogCommand(model, waiting, chance.below(4));

@@ -15,7 +15,7 @@ type Method = (...args: unknown[]) => Promise<unknown>;
 type Options = Readonly<Record<string, unknown>>;
 
 /** These say when or how a call is made. They often derive from the time, and do not make it another call. */
-const INCIDENTAL = ['notBefore', 'deadlineAt', 'delayMs', 'deadlineMs', 'timeoutMs', 'signal', 'traceparent'];
+const INCIDENTAL = ['notBefore', 'deadlineAt', 'delayMs', 'deadlineMs', 'expirationMs', 'timeoutMs', 'signal', 'traceparent'];
 
 export function clientOfHandler(client: Client, calls: HandlerCalls): Client {
   const wrapping = <T extends object>(owner: string, target: T, effects: Readonly<Record<string, Effect>>): T => {

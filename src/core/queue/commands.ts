@@ -102,7 +102,7 @@ export class QueueCommands {
   }
 
   /**
-   * Ends a task whose published message has expired, unless it has started or has been replayed. `fingerprint`: of a
+   * Ends a task that has expired, unless it has started or has been replayed. `fingerprint`: of a
    * message that has reached its `expiration` in a queue.
    */
   async expire(id: string, fingerprint?: string): Promise<void> {
@@ -112,7 +112,7 @@ export class QueueCommands {
     const { not_before, unique } = JSON.parse(body ?? '{}') as TaskMessage;
     if ((not_before ?? unique?.debounce_ms) !== undefined) return tasks.messageGone(id);
     const reason = 'deadline';
-    const note = `Task ${id} did not start within the 'expiration' of its AMQP message.`;
+    const note = `Task ${id} did not start within its expiration.`;
     const answer = await tasks.cancel(id, {
       state: 'dead',
       reason,

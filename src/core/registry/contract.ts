@@ -10,7 +10,7 @@ import { agentName, name, releaseName } from '../../base/names.js';
 import { breakerRecord } from '../policies/breakers/contract.js';
 import { exposure } from '../ports/exposure/contract.js';
 import { untrustedGuard } from '../queue/task/untrusted/contract.js';
-import { limitTexts } from '../tasks/contract.js';
+import { expirationMs, limitTexts } from '../tasks/contract.js';
 
 /** The name of a label. */
 export const routeBy = z.string().min(1).max(64);
@@ -37,6 +37,9 @@ export const capabilityRecord = z.looseObject({
     .meta({ description: "The default retry policy. A task's own policy overrides it field by field." }),
   timeout_ms: z.number().optional().meta({
     description: 'The timeout that the agent applies to tasks without one. Such tasks are never reported as hung.',
+  }),
+  expiration_ms: expirationMs.optional().meta({
+    description: 'How long a task without its own expiration may wait for its first attempt.',
   }),
   breaker: breakerRecord.optional().meta({
     description:

@@ -10,7 +10,7 @@
 --   card: JSON of the agent's card, without its opening '{'
 --   only if the id is free: "new" | "running": and the instance has its lease | ''
 --   traits: see writeTraits in policies/releases/traits.ts
--- ARGV[11..]: per capability that it offers: the name, then a space and its limits if it declares some
+-- ARGV[11..]: per capability that it offers: '<name> <default expiration in ms | 0> <limits>'
 -- Reply: JSON of its record | nil if it did not join
 --
 -- The JSON is built by concatenation: cjson would turn empty lists into objects and truncate long numbers.
@@ -55,7 +55,13 @@ end
 
 local offered = {}
 for i = 11, #ARGV do
-  local capability, limits = string.match(ARGV[i], '^(%S+) ?(.*)$')
+  local capability, expiration, limits = string.match(ARGV[i], '^(%S+) (%d+) (.*)$')
+  -- It outlasts the agent, so that tasks expire while none is running.
+  if expiration == '0' then
+    redis.call('HDEL', KEY.expirations, capability)
+  else
+    redis.call('HSET', KEY.expirations, capability, expiration)
+  end
   offered[capability] = true
   redis.call('HSET', KEY.offers(capability), agent, encode_offer(digits(capacity), instance))
   declare_limits(capability, agent, limits)

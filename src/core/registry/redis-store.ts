@@ -88,7 +88,9 @@ export class RedisAgentStore implements AgentStore {
 
   async #join(card: AgentCard, instance: string, kind: AgentRecord['kind'], leaseMs: number, ifFree: string) {
     const stored = storedCard(card);
-    const names = stored.capabilities.map(({ name, limits }) => (limits ? `${name} ${limits.join(',')}` : name));
+    const names = stored.capabilities.map(
+      ({ name, expiration_ms = 0, limits = [] }) => `${name} ${Math.ceil(expiration_ms)} ${limits.join(',')}`,
+    );
     const tail = jsonForLua(stored).slice(1);
     const args = [
       stored.agent_id,

@@ -8,7 +8,7 @@ import { priorityInput } from '../../base/priority.js';
 import { withAlternatives } from '../../base/validation/alternatives.js';
 import { SCHEDULE_ALTERNATIVES } from '../../base/wire/task-alternatives.js';
 import { requiredTags } from '../queue/routing/contract.js';
-import { constraints, limitKeys, lockNames, orderKey, rootFields } from '../tasks/contract.js';
+import { constraints, expirationMs, limitKeys, lockNames, orderKey, rootFields } from '../tasks/contract.js';
 
 /** Leaves room for the timestamp in a task id, which starts with the schedule's name. */
 export const MAX_SCHEDULE_NAME = 47;
@@ -41,6 +41,7 @@ export const scheduledTask = z.strictObject({
   tenant: limitKey.optional(),
   order_key: orderKey.optional(),
   retry: retryPolicy.optional(),
+  expiration_ms: expirationMs.optional(),
   // Each task is the root of a new tree, with a budget of its own.
   ...rootFields,
 });

@@ -22,6 +22,11 @@ export interface CapabilityOptions<In extends z.ZodType, Out extends z.ZodType, 
   readonly tags?: readonly string[];
   /** The timeout of one attempt, unless the task overrides it. Default: no limit. */
   readonly timeoutMs?: number;
+  /**
+   * How long a task may wait for its first attempt, unless it has its own `expirationMs`. It applies once an agent has
+   * offered the capability (docs/guides/scheduling.md). Default: no limit.
+   */
+  readonly expirationMs?: number;
   /** How failed attempts are retried. A task's own policy overrides it, field by field (docs/guides/retries.md). */
   readonly retry?: RetryPolicy;
   /**

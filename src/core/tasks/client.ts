@@ -69,6 +69,11 @@ export interface SubmitOptions {
    * the clock of Redis, and is safe to repeat with an `idempotencyKey`.
    */
   readonly deadlineMs?: number;
+  /**
+   * If the task has not started within this time, it never does, and becomes dead with the error EXPIRED. The time counts
+   * from the end of its dependencies and its delay. Default: the capability's expiration, or none.
+   */
+  readonly expirationMs?: number;
   /** The earliest time at which the task may start. */
   readonly notBefore?: Date;
   /**

@@ -19,6 +19,8 @@ import { lockName } from '../policies/locks/contract.js';
 import { requiredTags } from '../queue/routing/contract.js';
 import { untrusted } from '../queue/task/untrusted/contract.js';
 
+export { isSkipped } from './rules/skipped.js';
+
 /** All task states; the last three are final. 'dispatched' is a ready task whose message the broker confirmed. */
 export const TASK_STATES = [
   'blocked',
@@ -42,14 +44,10 @@ export function isFinal(state: TaskState): state is FinalState {
   return state === 'completed' || state === 'dead' || state === 'cancelled';
 }
 
-/** Whether a cancelled task has only been skipped, which does not fail its run. */
-export const isSkipped = ({ reason }: { readonly reason?: string | null | undefined }): boolean =>
-  reason === 'skipped' || reason === 'skipped_by_request';
-
 /** What happens to a dependent if its dependency does not complete. */
 export const failureRule = z.enum(['fail', 'skip', 'continue']).meta({
   description:
-    'fail: the dependent fails too; skip: it is cancelled as skipped; continue: it runs without the result of the dependency.',
+    'fail: the dependent fails too; skip: it is cancelled as skipped; continue: it runs without the result of the dependency. If the dependency has ended its branch, the dependent is skipped under fail too.',
 });
 export type FailureRule = z.infer<typeof failureRule>;
 
@@ -194,6 +192,14 @@ export const sourceId = z
     description: 'The id of the message or webhook from which a trigger started the task, or its idempotency key.',
   });
 
+/** At most 100 years. */
+const relativeMs = z.number().min(0).max(3_155_760_000_000);
+
+export const expirationMs = relativeMs.min(1).meta({
+  description:
+    'The task becomes dead if it has not started within this many ms. The time counts from the end of its dependencies and its delay.',
+});
+
 const taskFields = {
   capability: name.meta({ description: 'The capability that an agent must offer to run the task.' }),
   /** The priority, as for submit(). */
@@ -219,6 +225,7 @@ const taskFields = {
   /** The earliest time at which the task may start. */
   not_before: timestamp.optional(),
   deadline_at: timestamp.optional().meta({ description: 'The task becomes dead if it has not finished by this time.' }),
+  expiration_ms: expirationMs.optional(),
   step: z.string().min(1).max(MAX_STEP).optional().meta({
     description: 'The name of the task in its tree: the workflow step, subtask key or graph node that submitted it.',
   }),
@@ -227,9 +234,6 @@ const taskFields = {
     .optional()
     .meta({ description: 'If true, the task and its descendants continue when the tree above it is cancelled.' }),
 } as const;
-
-/** At most 100 years. */
-const relativeMs = z.number().min(0).max(3_155_760_000_000);
 
 /** One task of a run, as submitted by a client. Unknown fields are rejected to catch typos. */
 export const taskSpec = z.strictObject({
@@ -392,7 +396,7 @@ export const task = z.strictObject({
   priority: z.enum(['P0', 'P1', 'P2', 'P3']),
   /** Its state. */
   status: taskState,
-  /** Why it is dead or cancelled. docs/errors.md lists the reasons. */
+  /** Why it is dead or cancelled, or that an operator has completed it. docs/errors.md lists the reasons. */
   reason: z.string().optional(),
   attempt: z.int().min(0).meta({ description: 'The number of the current or last attempt; 0 before the first.' }),
   /** The number of failed attempts after which it is dead. */
@@ -504,6 +508,10 @@ export const task = z.strictObject({
   due_at: z.string().optional().meta({ description: 'When a scheduled, retrying or suspended task becomes ready.' }),
   /** The time by which it must finish. */
   deadline_at: z.string().optional(),
+  /** How long it may wait for its first attempt: its own option, or the default of its capability. */
+  expiration_ms: z.number().optional(),
+  /** The time by which its first attempt must start. Absent while it has open dependencies, and once it has started. */
+  expires_at: z.string().optional(),
   /** Its W3C trace context. */
   traceparent: z.string().optional(),
 });

@@ -14,6 +14,7 @@ export const SUBMIT_OPTIONS: NamesOf<SubmitOptions> = {
   timeoutMs: true,
   deadlineAt: true,
   deadlineMs: true,
+  expirationMs: true,
   notBefore: true,
   delayMs: true,
   requiresApproval: true,
@@ -78,6 +79,7 @@ export function toFields(capability: string, input: unknown, options: SubmitOpti
     deadline_at: isoOf(options.deadlineAt),
     delay_ms: options.delayMs,
     deadline_ms: options.deadlineMs,
+    expiration_ms: options.expirationMs,
     constraints: Object.keys(constraints).length === 0 ? undefined : constraints,
   };
 }

@@ -20,7 +20,7 @@ import { exposure, exposureOption } from '../ports/exposure/contract.js';
 import { untrustedOption } from '../queue/task/untrusted/contract.js';
 import { type CapabilityRecord, routeBy } from '../registry/contract.js';
 import type { CapabilityContract, CapabilityOptions } from '../tasks/capability-contract.js';
-import { limitKeys } from '../tasks/contract.js';
+import { expirationMs, limitKeys } from '../tasks/contract.js';
 import type { RunningFlow } from '../workflows/flow/running-flow.js';
 import type { Attempt } from './attempt/attempt.js';
 import type { Context } from './attempt/context.js';
@@ -35,6 +35,7 @@ export const CAPABILITY_OPTIONS: NamesOf<CapabilityOptions<z.ZodType, z.ZodType>
   costEstimate: true,
   tags: true,
   timeoutMs: true,
+  expirationMs: true,
   retry: true,
   breaker: true,
   expose: true,
@@ -98,6 +99,7 @@ export function capability<
     validate(capabilityBreaker, options.breaker, `The breaker of '${name}'`);
   validate(untrustedOption.optional(), options.untrusted, `The option 'untrusted' of '${name}'`);
   validate(limitKeys.optional(), options.limits, `The limits of '${name}'`);
+  validate(expirationMs.optional(), options.expirationMs, `The option 'expirationMs' of '${name}'`);
   validate(routeBy.optional(), options.routeBy, `The option 'routeBy' of '${name}'`);
   const expose = validate(exposureOption.optional(), options.expose, `The option 'expose' of '${name}'`);
   if (expose !== undefined && 'protocols' in expose) checkUnits(expose.budget ?? {});
@@ -137,6 +139,7 @@ function offer(
       tags: [...(options.tags ?? [])],
       retry: options.retry,
       ...(options.timeoutMs === undefined ? {} : { timeout_ms: options.timeoutMs }),
+      ...(options.expirationMs === undefined ? {} : { expiration_ms: options.expirationMs }),
       ...(options.breaker === undefined ? {} : { breaker: toRecord(options.breaker) }),
       ...(options.untrusted === 'allow'
         ? { accepts_untrusted: true }

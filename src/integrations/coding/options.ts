@@ -143,6 +143,7 @@ export const passedOn = {
   costEstimate: any,
   mayDecide: any,
   routeBy: any,
+  expirationMs: any,
   tags: any,
   timeoutMs: any,
   retry: any,

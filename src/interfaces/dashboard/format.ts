@@ -1,5 +1,6 @@
 // Formats numbers, times and states for the dashboard. Pure functions.
 
+import { isSkipped } from '../../core/tasks/rules/skipped.js';
 import { formatDuration } from '../../base/time/duration.js';
 import { RUN_PATTERN } from '../../core/queue/task/rules/of-pattern.js';
 import { RESUMED, undoneBy } from '../../core/queue/task/rules/of-workflow.js';
@@ -72,6 +73,11 @@ export type Mark = 'done' | 'dead' | 'run' | 'wait' | 'hold' | 'ask' | 'off' | '
 
 /** How an approval ended. rejected: the code that asked did not accept its data. */
 export const OUTCOME_MARKS = { approved: 'done', refused: 'no', rejected: 'no', expired: 'late' } as const;
+
+export const SKIPPED: readonly [Mark, string] = ['off', 'skipped'];
+
+export const markOfTask = (task: Pick<Task, 'status' | 'reason' | 'waiting_for'>): readonly [Mark, string] =>
+  isSkipped(task) ? SKIPPED : markOf(task.status, task.waiting_for);
 
 /** The icon and label for a task's state. */
 export function markOf(status: string, waitingFor: readonly string[] = []): readonly [Mark, string] {

@@ -187,6 +187,7 @@ function ChoosePattern() {
                 <p>{chosen.description}</p>
                 <Input
                   key={name}
+                  isPattern
                   schema={chosen.input}
                   send={async (input, root) =>
                     (
@@ -212,15 +213,16 @@ type Submission = Parameters<InputProps['send']>;
 
 interface InputProps {
   readonly schema: unknown;
+  readonly isPattern?: boolean;
   /** Resolves to the id of the new task. */
   readonly send: (input: unknown, root: RootFields) => Promise<string>;
   /** The equivalent commands and code. */
   readonly programs: (input: unknown, root: RootFields) => Readonly<Record<string, string>>;
 }
 
-function Input({ schema, send, programs: programsOf }: InputProps) {
+function Input({ schema, isPattern, send, programs: programsOf }: InputProps) {
   const form = useForm(schema, { blank: '{}' });
-  const [root, setRoot] = useState<TypedRoot>({ budget: '', asks: false, labels: '' });
+  const [root, setRoot] = useState<TypedRoot>({ budget: '', asks: false, labels: '', ...(!isPattern && { expiration: '' }) });
   const submit = async (): Promise<void> => go(at(['runs', await send(form.take(), rootFieldsOf(root))]));
   return (
     <div class="split">
@@ -239,7 +241,7 @@ function Input({ schema, send, programs: programsOf }: InputProps) {
 function RootControls({ typed, set }: { readonly typed: TypedRoot; readonly set: (typed: TypedRoot) => void }) {
   return (
     <details>
-      <summary>Budget and labels</summary>
+      <summary>{typed.expiration === undefined ? 'Budget and labels' : 'Budget, labels and expiration'}</summary>
       <label>
         Budget
         <input
@@ -266,6 +268,17 @@ function RootControls({ typed, set }: { readonly typed: TypedRoot; readonly set:
           onInput={(event) => set({ ...typed, labels: event.currentTarget.value })}
         />
       </label>
+      {typed.expiration !== undefined && (
+        <label>
+          Expiration, in seconds
+          <input
+            inputMode="decimal"
+            placeholder="How long it may wait to start"
+            value={typed.expiration}
+            onInput={(event) => set({ ...typed, expiration: event.currentTarget.value })}
+          />
+        </label>
+      )}
     </details>
   );
 }

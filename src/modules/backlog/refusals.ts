@@ -36,7 +36,6 @@ export const REFUSALS = {
   scope: refusal('SCOPE', 'the API key that submitted it may not use the target; submit it with another key'),
   untrusted: refusal('UNTRUSTED', 'it is untrusted work, which the target refuses'),
   spread: refusal('PARTITION', `it may be in any partition, and the target is not in MUSTER_SPREAD; ${AGAIN}`),
-  expiring: refusal('EXPIRING', 'its AMQP message has an expiration; cancel it and publish it again'),
   changed: refusal('CHANGED', 'it changed at the same time, or its run is still being submitted; repeat this'),
 };
 

@@ -44,6 +44,7 @@ it('every method of the light client refuses a transaction before it sends anyth
     submit: ['a', 1],
     publish: ['a', 1],
     setPriority: ['a', 'P0'],
+    complete: ['a', 1],
     'workflows.send': ['a', 'a', 1],
     'workflows.post': ['a', 'a', 1],
   };

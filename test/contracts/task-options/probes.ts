@@ -64,6 +64,11 @@ export const PROBES: Record<string, Probe> = {
   not_before: { set: async (stage) => ({ not_before: stage.timeIn(WAIT_MS) }), effect: waited },
   deadline_ms: { set: { deadline_ms: 1000 }, given: slow, effect: missedDeadline },
   deadline_at: { set: async (stage) => ({ deadline_at: stage.timeIn(1000) }), given: slow, effect: missedDeadline },
+  expiration_ms: {
+    set: (stage) => stage.occupy({ orderKey: 'k' }).then(() => ({ expiration_ms: 500 })),
+    given: { order_key: 'k' },
+    effect: { status: 'dead', error: { code: 'EXPIRED' }, attempt: 0 },
+  },
   budget: {
     set: { budget: { usd: 1 } },
     given: { parameters: { usd: 2 } },

@@ -186,6 +186,7 @@ it('performs every read and every administrative operation above maxmemory', asy
     submit('echo', { ...later(), budget: { usd: 1 } }),
     submit('risky', { ...asks, risk: 0.1 }),
   ]);
+  const [skipped, supplied] = await Promise.all([submit('echo', later()), submit('echo', later())]);
   const misspelled = await w.client.submit('misspelled', {}, later());
   const dead = await Promise.all([submit('burn'), submit('burn')]);
   const [replayed, discarded] = dead.map((id) => `${id}:1`);
@@ -251,6 +252,8 @@ it('performs every read and every administrative operation above maxmemory', asy
   await call('createStreamToken', {});
   await call('approveTask', {}, { task_id: approved });
   await call('refuseTask', { reason }, { task_id: refused });
+  await call('skipTask', { reason }, { task_id: skipped });
+  await call('supplyResult', { reason, result: null }, { task_id: supplied });
   await call('startSession', {});
   for (const target of ['a', 'b']) await call('proposeAction', { type: 'modify', target, requires_approval: true });
   await call('approveAction', {});

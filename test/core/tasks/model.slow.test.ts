@@ -4,7 +4,7 @@ import * as fc from 'fast-check';
 import { verdictOf } from '../../../src/core/queue/attempt/rules/verdict.js';
 import type { NewTask } from '../../../src/core/queue/submit/store.js';
 import type { StoredState } from '../../../src/core/queue/task/rules/states.js';
-import { type FailureRule, isFinal } from '../../../src/core/tasks/contract.js';
+import { type FailureRule, isFinal, isSkipped } from '../../../src/core/tasks/contract.js';
 import { caseCount } from '../../support/seeds.js';
 import type { Command } from '../../support/store-commands.js';
 import { Chance, playRandom } from '../../support/task-commands.js';
@@ -38,6 +38,8 @@ describe('after any command', () => {
     for (const [record, { state, outcome }] of pairsOf(model, before)) {
       // A batch may move a task two steps: released and claimed, or claimed and handed back.
       if (!isFinal(state) || (record.state === state && record.outcome === outcome)) continue;
+      // An operator may also end a dead task in another way, and with it those that it revives.
+      if (command.do === 'resolve' && (state === 'dead' || before.tasks.get(record.task.id)!.failedDependencies > 0)) continue;
       if (command.do !== 'redrive' || record.outcome !== undefined) return broken(record);
     }
     return undefined;
@@ -92,7 +94,7 @@ describe('after any command', () => {
       if ((model.retention.get(id) ?? Number.POSITIVE_INFINITY) <= model.now) continue;
       const members = run.members.map((key) => model.tasks.get(key === '' ? id : `${id}.${key}`)!);
       const over = members.filter(({ state }) => isFinal(state));
-      const failed = over.filter(({ state }) => state !== 'completed').length;
+      const failed = over.filter((record) => record.state !== 'completed' && !isSkipped(record)).length;
       if (run.done !== over.length || run.failed !== failed) return run;
       if (run.state !== 'open' && (run.state === 'running') !== run.done < run.total) return run;
     }
@@ -111,7 +113,7 @@ describe('after any command', () => {
       released.add(record.identity);
       for (const { task: key, on_failure: rule } of record.task.dependencies) {
         const parent = model.tasks.get(key === '' ? record.run : `${record.run}.${key}`);
-        if (parent === undefined || parent.state === 'completed') continue;
+        if (parent === undefined || parent.state === 'completed' || parent.reason === 'skipped_by_request') continue;
         // It counts as ended even if redriven later: a dependent that continued without it does not wait again.
         if (rule !== 'continue' || !(isFinal(parent.state) || ended.has(parent.identity))) return broken(record);
       }

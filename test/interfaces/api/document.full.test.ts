@@ -348,6 +348,15 @@ describe('every operation', () => {
     const fixed = await call('setTaskPriority', { path: { task_id: parked.id }, body: { priority: 'P1' } });
     expect(fixed.body).toMatchObject({ code: 'PRIORITY_FIXED' });
 
+    for (const [id, body, status] of [
+      ['skipTask', { reason: 'a test' }, 'cancelled'],
+      ['supplyResult', { reason: 'a test', result: 1 }, 'completed'],
+    ] as const) {
+      const { body: open } = await call('submitTask', { body: { capability: 'offered-by-nobody' } });
+      expect((await call(id, { path: { task_id: open.id }, body })).body).toEqual({ id: open.id, changed: true, status });
+      expect((await call(id, { path: { task_id: parked.id }, body })).body).toMatchObject({ code: 'OUTCOME_FIXED' });
+    }
+
     const { body: later } = await call('submitTask', { body: { capability: 'misspelled', delay_ms: 3_600_000 } });
     const select = { run: later.id };
     expect((await call('moveTasks', { body: { select, to: 'offered-by-nobody' } })).body.changed).toBe(1);
@@ -565,6 +574,8 @@ describe('every operation', () => {
     expect((await call('taskResult', { path: { task_id: held.path.task_id }, query: { wait: 20 } })).body.output).toBe(
       'cloth',
     );
+    await call('submitTask', { body: { capability: 'weave' } });
+    expect((await say('skipBranch', await claim(), { reason: 'no thread' })).status).toBe(204);
     await call('submitTask', { body: { capability: 'weave', budget: { usd: 1 }, on_budget_spent: 'ask' } });
     const asking = await claim();
     expect((await say('reserveBudget', asking, { key: 'a', amounts: { usd: 2 } })).body.code).toBe('SUSPENDED');
@@ -1135,6 +1146,7 @@ describe('every error', () => {
     markUntrusted: { token: 1, source: 'web' },
     readRecentOutcomes: { token: 1 },
     completeTask: { token: 1 },
+    skipBranch: { token: 1, reason: 'x' },
     failTask: { token: 1, error: { code: 'X', message: 'x' } },
     releaseTask: { token: 1 },
     takeLock: { token: 1, lock: 'env:test' },
@@ -1170,6 +1182,8 @@ describe('every error', () => {
     deleteCheckpoints: { thread: 'a', task: 'never' },
     raiseBudget: { limits: { usd: 1 } },
     refuseTask: { reason: 'a test' },
+    skipTask: { reason: 'a test' },
+    supplyResult: { result: 1, reason: 'a test' },
     setTaskPriority: { priority: 'P1' },
     cancelTasks: { select: { capability: 'never' } },
     moveTasks: { select: { capability: 'never' }, to: 'mill' },

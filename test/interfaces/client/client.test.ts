@@ -124,6 +124,17 @@ it('ends a wait with the reason of its signal', async () => {
   await expect(waiting).rejects.toBe('enough');
 });
 
+it('skips and completes tasks, with the role operator', async () => {
+  const gated = () => client.submit('unoffered', {}, { requiresApproval: true });
+  const [skipped, completed] = [await gated(), await gated()];
+  const reason = { reason: 'done by hand' };
+  await expect(clientWith({ apiKey: 'viewer.a' }).skip(skipped, reason)).rejects.toMatchObject({ code: 'FORBIDDEN' });
+  expect([await client.skip(skipped, reason), await client.skip(skipped, reason)]).toEqual([true, false]);
+  expect(await client.outcome(skipped)).toMatchObject({ status: 'cancelled', reason: 'skipped_by_request' });
+  await client.complete(completed, { n: 1 }, reason);
+  expect(await client.result(completed)).toEqual({ n: 1 });
+});
+
 it('approves, refuses, reprioritizes and cancels', async () => {
   const gated = () => client.submit(speak, [], { requiresApproval: true, tenant: 'gated' });
   const [approved, refused, cancelled] = [await gated(), await gated(), await gated()];

@@ -51,6 +51,7 @@ def _record(
     untrusted: Guard | None,
     limits: Sequence[str],
     route_by: str | None,
+    expiration: Duration | None,
     breaker: Breaker | Literal[False] | None,
 ) -> dict[str, Any]:
     """A capability in the agent's card."""
@@ -66,6 +67,7 @@ def _record(
         accepts_untrusted=untrusted == "allow" or None,
         limits=([limits] if isinstance(limits, str) else list(limits)) or None,
         route_by=route_by,
+        expiration_ms=None if expiration is None else seconds(expiration) * 1000,
         breaker=breaker and breaker.to_json(),
     )
 
@@ -158,6 +160,7 @@ class Agent(Listeners):
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
         route_by: str | None = None,
+        expiration: Duration | None = None,
         breaker: Breaker | Literal[False] | None = None,
     ) -> Callable[[F], F]: ...
     def capability(
@@ -174,12 +177,13 @@ class Agent(Listeners):
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
         route_by: str | None = None,
+        expiration: Duration | None = None,
         breaker: Breaker | Literal[False] | None = None,
     ) -> Any:
         """Offers a function as a capability. Its name, docstring and type hints describe the capability.
 
-        An `async def` runs on the event loop, and a `def` in a thread. `timeout` and `retry` apply to tasks that have
-        none of their own. `expose` offers it to callers outside the fleet: `["a2a", "mcp"]`, or
+        An `async def` runs on the event loop, and a `def` in a thread. `timeout`, `expiration` and `retry` apply to
+        tasks that have none of their own. `expose` offers it to callers outside the fleet: `["a2a", "mcp"]`, or
         `{"protocols": ["mcp"], "budget": {"usd": 1}}`.
 
         With `executor="process"`, the function runs in a child process, which a timeout or cancellation kills.
@@ -201,7 +205,7 @@ class Agent(Listeners):
             if executor == "process":
                 self._processes.add(signature.name, function)
                 invoke = self._processes.invoke
-            record = _record(signature, description, tags, retry, expose, untrusted, limits, route_by, breaker)
+            record = _record(signature, description, tags, retry, expose, untrusted, limits, route_by, expiration, breaker)
             if timeout is not None:
                 record = {**record, "timeout_ms": seconds(timeout) * 1000}
             offer = Offer(record, invoke, None if timeout is None else seconds(timeout))
@@ -225,6 +229,7 @@ class Agent(Listeners):
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
         route_by: str | None = None,
+        expiration: Duration | None = None,
         breaker: Breaker | Literal[False] | None = None,
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
@@ -243,6 +248,7 @@ class Agent(Listeners):
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
         route_by: str | None = None,
+        expiration: Duration | None = None,
         breaker: Breaker | Literal[False] | None = None,
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
@@ -269,7 +275,7 @@ class Agent(Listeners):
             workflow = Workflow(name or function.__name__, {version: function, **(previous or {})}, strict, renew_keys)
             tagged = [*tags, "workflow"]
             record = _record(
-                workflow.signature, description, tagged, retry, expose, untrusted, limits, route_by, breaker
+                workflow.signature, description, tagged, retry, expose, untrusted, limits, route_by, expiration, breaker
             )
             record["workflow_versions"] = [version, *(previous or {})]
             self._offer(Offer(record, workflow.invoke))

@@ -27,7 +27,7 @@ from .errors import MusterError, Suspended
 _MAX_DOUBT = 5
 """How long a new request waits for other branches of the code to repeat the recorded ones."""
 _POLL = 0.05
-_TIMES = ("not_before", "deadline_at", "delay_ms", "deadline_ms", "timeout_seconds")
+_TIMES = ("not_before", "deadline_at", "delay_ms", "deadline_ms", "expiration_ms", "timeout_seconds")
 """Code often computes these from its clock."""
 _TARGETS = ("capability", "type", "target", "action", "thread", "inbox", "event")
 

@@ -106,6 +106,8 @@ class RecurringOptions(TypedDict, total=False):
     priority: Literal["P0", "P1", "P2", "P3", "critical", "high", "medium", "low"]
     timeout: Duration
     """The time limit of each attempt."""
+    expiration: Duration
+    """The task never starts after it has waited this long, counted from the end of its dependencies and its delay."""
     retry: Retry
     requires_approval: bool
     risk: float
@@ -155,6 +157,8 @@ def task_body(capability: str, input: object, options: RecurringOptions, known: 
             _warn_of_unit(unit)
     if "timeout" in body:
         body["timeout"] = seconds(body["timeout"])
+    if "expiration" in body:
+        body["expiration_ms"] = milliseconds(body.pop("expiration"))
     if constraints := {name: body.pop(name) for name in ("timeout", "requires_approval", "risk") if name in body}:
         body["constraints"] = constraints
     if (unique := body.get("unique")) is not None:

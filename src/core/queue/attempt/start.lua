@@ -27,7 +27,13 @@ end
 -- -> as the hook | 'ended': a manager ends it soon | 'refused': another agent must take it
 local function obstacle_of(id, task, instance)
   if is_late(task.deadline_at) or task.state and is_stopped(id, task) then return 'ended' end
-  if is_late(task.start_by) and lazy.can_expire(task) then return 'ended' end
+  -- The task may be older than the default of its capability.
+  begin_expiration(id, task, task.in_run and task.ready_at or task.submitted_at or now)
+  if is_late(task.start_by) and lazy.can_expire(task) then
+    -- A manager drops the entry of a task whose run is still being submitted.
+    redis.call('ZADD', KEY.expiring, task.start_by, id)
+    return 'ended'
+  end
   if instance and lazy.agents.refusal(instance, id, task, is_delivered[task] and 'message' or 'request') then
     return 'refused'
   end
@@ -109,7 +115,7 @@ local function try_start(id, task, instance, batch, unsaved, preferred)
   local obstacle = obstacle_of(id, task, instance)
   if obstacle then return nil, obstacle end
   if not instance then
-    -- In the buffer of an agent, a task could be lost a second time, or could start after its message has expired.
+    -- In the buffer of an agent, a task could be lost a second time, or could start after it has expired.
     local may_buffer = not (needs_slot[task] or task.lost_attempts or task.start_by)
     instance = lazy.free_agents.assign(id, task, batch and batch.held, may_buffer, preferred)
     if not instance then return nil, 'agents' end

@@ -182,6 +182,7 @@ const TASK_SYNONYMS: Synonyms = {
   not_before: ['eta', 'runat', 'delayuntil'],
   delay_ms: ['delay', 'countdown'],
   deadline_at: ['deadline', 'expires', 'expiresat'],
+  expiration_ms: ['expiration', 'ttl'],
   'constraints.requires_approval': ['requiresapproval'],
   'constraints.timeout': ['timeout'],
   'retry.max_attempts': ['maxattempts', 'attempts', 'retries'],

@@ -237,6 +237,7 @@ local function release_dependents(parents, budget, ready, ended)
                 blocked[child], open_count[child] = task, count
               end
               if task.approval then ask_if_last(child, task.approval, now) end
+              if task.approval or task.order_key then lazy.begin_expiration_if_free(child) end
             end
           end
         elseif parent_reason == 'skipped' and (waits or ended_by_dependency(task.state, task.reason)) then

@@ -177,6 +177,7 @@ local function first_wait(submission, lineage)
     not_before = digits(now + string.match(debounce, '^%d+'))
     redis.call('HSET', KEY.task(id), TASK.not_before, not_before)
   end
+  begin_expiration(id, task, debounce and not_before or task.submitted_at)
   local is_behind = task.order_key and lazy.order.join(id, task.order_key, lineage)
   policies.accepted(id, task)
   if task.approval then redis.call('SADD', KEY.open(id), '#approval') end

@@ -93,6 +93,7 @@ function taskFields(task: NewTask, policies: Policies): (string | number)[] {
     not_before: task.notBefore,
     is_held: task.isHeld,
     deadline_at: task.deadlineAt,
+    expiration: task.expirationMs,
     start_by: task.startBy,
     published_in: task.publishedIn,
     fingerprint: task.fingerprint,

@@ -26,6 +26,7 @@ return function(holder, body, debounce, reply)
     TASK.order_key,
     TASK.merged,
     TASK.start_by,
+    TASK.expiration,
     TASK.reply
   )
   local waits = task.state == 'scheduled' or task.state == 'blocked' or task.state == 'limited'
@@ -38,7 +39,8 @@ return function(holder, body, debounce, reply)
   local starts = task.state == 'limited' and now or now + delay
   if max_wait ~= '0' then starts = math.min(starts, task.submitted_at + max_wait) end
   if task.deadline_at and tonumber(task.deadline_at) <= math.max(starts, now) then return false end
-  if task.start_by and tonumber(task.start_by) <= math.max(starts, now) then return false end
+  -- An expiration counts from the end of the delay, but that of a published message cannot be postponed.
+  if task.start_by and tonumber(task.start_by) <= (task.expiration and now or math.max(starts, now)) then return false end
   local stored = redis.call('GET', body_key)
   redis.call(
     'SET',
@@ -50,6 +52,7 @@ return function(holder, body, debounce, reply)
   redis.call('HSET', key, TASK.merged, math.max(0, tonumber(task.merged) or 0) + 1)
   -- The result of this input must not reach another login.
   if task.reply and requester_of(task.reply) ~= requester_of(reply) then redis.call('HDEL', key, TASK.reply) end
+  if task.expiration then expire_at(holder, task, math.max(starts, now) + task.expiration) end
   if task.state == 'limited' then return true end
   redis.call('HSET', key, TASK.not_before, digits(starts))
   if task.state == 'scheduled' then redis.call('ZADD', KEY.timers, digits(starts), holder) end

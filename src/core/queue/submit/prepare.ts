@@ -98,6 +98,7 @@ function toNewTask(
   if (timeout !== undefined) task.timeoutMs = Math.ceil(timeout * 1000);
   if (spec.not_before !== undefined) task.notBefore = Date.parse(spec.not_before);
   if (spec.deadline_at !== undefined) task.deadlineAt = Date.parse(spec.deadline_at);
+  if (spec.expiration_ms !== undefined) task.expirationMs = Math.ceil(spec.expiration_ms);
   if (spec.assigned_to !== undefined) task.assignedTo = spec.assigned_to;
   if (message.requires?.length) task.requires = writeTags(message.requires);
   if (spec.route === 'least-connections') task.leastConnections = true;

@@ -84,8 +84,11 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
       reply,
       waitlisted,
       source,
-      startBy: expiresInMs === undefined ? undefined : startBy(record, await storeTime(), expiresInMs),
     };
+    if (expiresInMs !== undefined) {
+      const startsBy = startBy(record, await storeTime(), Math.min(expiresInMs, record.expirationMs ?? expiresInMs));
+      Object.assign(arrival, { startBy: startsBy, expirationMs: undefined });
+    }
     Object.assign(record, arrival);
     if (kind === 'new') return [record];
     // A task that is running must not wait, because it would then run again.

@@ -49,6 +49,8 @@ export interface NewTask {
   /** Only a repair has set `notBefore`, so other repairs treat the task as ready. */
   readonly isHeld?: boolean;
   readonly deadlineAt?: number;
+  /** See task/expiration.lua. */
+  readonly expirationMs?: number | undefined;
   readonly assignedTo?: string;
   /** A result of writeTags(). */
   readonly requires?: string;

@@ -317,7 +317,10 @@ while ARGV[i] do
       if not waits then ask_for_approval(id, now) end
       waits = true
     end
-    if waits_for == 'approval' or order_key ~= '' then policies.changed(id) end
+    if waits_for == 'approval' or order_key ~= '' then
+      policies.changed(id)
+      if waits then lazy.begin_expiration_if_free(id) end
+    end
     if mode == 'append' then
       if not waits then free[#free + 1] = id end
     elseif following == dependencies and not waits then

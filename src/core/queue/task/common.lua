@@ -233,6 +233,7 @@ local function forget_targets(id, task)
 end
 
 -- @include core/queue/deliver/place
+-- @include expiration
 
 -- A task has nothing else to wait for. A policy that makes it wait must later call make_ready or place_ready.
 -- `unsaved`: for a task that is being submitted, the fields and values that the caller stores afterwards.
@@ -255,6 +256,7 @@ local function unblock(id, ready, task)
   task = task or read_task(id)
   if task.continues and lazy.upstream(id, task) then return end
   policies.leaving(id, task, 'blocked')
+  begin_expiration(id, task, now)
   local not_before = tonumber(task.not_before or '')
   if not_before and not_before > now then
     redis.call('ZADD', KEY.timers, not_before, id)
@@ -266,11 +268,6 @@ end
 
 -- A task is not started after its deadline; a manager ends it soon.
 local function is_late(deadline) return deadline and tonumber(deadline) <= now end
-
--- The expiry of a published message applies until its handler starts, and a replay ends it.
-local function can_expire(task)
-  return task.start_by and not task.deaths and (task.attempt or '0') == (task.unstarted or '0')
-end
 
 -- A task restored from its message after the store was emptied belongs to no run, even if its id names one. Only such a
 -- task has both a key in its id and a digest.

@@ -96,7 +96,11 @@ export const taskKeys = {
   ),
   expiring: key(
     'waiters:#expiring',
-    'zset; id of a task whose published message expires -> ms when to end it if it has not started',
+    'zset; id of a task with an expiration -> ms when to end it if it has not started',
+  ),
+  expirations: key(
+    'waiters:#expirations',
+    'hash; capability -> the default expiration in ms that the latest agent to offer it has declared',
   ),
   delivered: key(
     (queue: string) => `waiters:#delivered:${queue}`,
@@ -231,7 +235,8 @@ export const queueFields = {
   not_before: time('nb', 'ms before which it must not start'),
   is_held: flag('hr', '1: a repair has stored it from a waitlist, and only that has set `not_before`'),
   deadline_at: time('d', 'ms after which it is dead'),
-  start_by: time('sb', 'ms when its published message expires, and its first attempt can no longer start'),
+  expiration: number('ex', 'ms that it may wait for its first attempt, unless its published message has set `start_by`'),
+  start_by: time('sb', 'ms when it expires, and its first attempt can no longer start'),
   unstarted: number('us', 'with `start_by`: attempts that ended before their handler'),
   published_in: usual(number('mp', 'class of the task queue that has its published message')),
   arrival: usual(number('arv', 'orders the tasks with a chosen id that were stored in one ms')),

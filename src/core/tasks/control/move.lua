@@ -5,7 +5,7 @@
 --
 -- The arguments of each call (calls.lua): id, the body that the caller has judged, the new capability, the new body,
 --   and `states` and `seen` of as-selected.lua
--- Its reply: {"done", {tasks that are now ready}} | {"changed"} | {"expiring"}; see BacklogAnswer
+-- Its reply: {"done", {tasks that are now ready}} | {"changed"}; see BacklogAnswer
 
 -- @include core/queue/task/prelude
 -- @include core/queue/graph/cancellation/as-selected
@@ -20,7 +20,6 @@ local function move(given)
   if not state or is_open(id) or task.finished_at or (tonumber(task.attempt) or 0) > 0 then return { 'changed' } end
   if not is_as_selected(task, states, seen) then return { 'changed' } end
   if redis.call('GET', KEY.body(id)) ~= judged_body then return { 'changed' } end
-  if can_expire(task) then return { 'expiring' } end
   if state == 'ready' and not task.listed_in or task.queued_for then
     redis.call('HINCRBY', KEY.leftovers, task.capability, 1)
   end

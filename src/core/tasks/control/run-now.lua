@@ -9,13 +9,11 @@
 
 local budget = BUDGET
 
--- The expiration of a published task counts from the end of its delay.
+-- The expiration of a task counts from the end of its delay.
 local function advance_expiry(id, task)
   local allowed_ms = task.start_by - task.not_before
   if allowed_ms <= 0 or tonumber(task.not_before) <= now then return end
-  task.start_by = digits(now + allowed_ms)
-  redis.call('HSET', KEY.task(id), TASK.start_by, task.start_by)
-  redis.call('ZADD', KEY.expiring, task.start_by, id)
+  expire_at(id, task, now + allowed_ms)
 end
 
 local function run_now(given)

@@ -14,10 +14,8 @@ export interface TaskMove extends AsSelected {
 }
 
 export interface BacklogAnswer {
-  /**
-   * changed: the task is no longer as the caller saw it. expiring: its published message has an expiry.
-   */
-  readonly outcome: 'done' | 'changed' | 'expiring';
+  /** changed: the task is no longer as the caller saw it. */
+  readonly outcome: 'done' | 'changed';
   /** The caller must dispatch these. */
   readonly ready: readonly ReadyTask[];
 }

@@ -53,6 +53,10 @@ export function isAlone(id: string, { digest }: TaskFields): boolean {
 export const latestDeath = ({ deaths, moved_from }: Pick<TaskFields, 'deaths' | 'moved_from'>): number | undefined =>
   deaths === moved_from?.split(' ').length ? undefined : deaths;
 
+/** Whether its handler has started or it has been replayed, so that it cannot expire (task/expiration.lua). */
+const hasBegun = (fields: TaskFields): boolean =>
+  (fields.attempt ?? 0) > (fields.unstarted ?? 0) || (fields.state !== 'dead' && latestDeath(fields) !== undefined);
+
 export function toTask(id: string, { fields, body, outcome, open, after, dueAt, dispatchAt }: StoredTask): Task {
   const ended = outcome === null ? undefined : (JSON.parse(outcome) as TaskOutcome);
   const message =
@@ -107,6 +111,8 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     // Release 0.7 set the timer of a retry 2 s later than its due_at.
     due_at: iso(state === 'suspended' ? fields.resumes_at : state === 'retrying' ? (fields.due_at ?? dueAt) : dueAt),
     deadline_at: iso(fields.deadline_at),
+    expiration_ms: fields.expiration,
+    expires_at: hasBegun(fields) ? undefined : iso(fields.start_by),
     traceparent: fields.traceparent,
   };
   const { run, key } = splitTaskId(id);

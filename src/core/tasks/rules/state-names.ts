@@ -1,6 +1,7 @@
 // The names under which the CLI and the dashboard show task states. JSON and the API use the states themselves.
 import { addCount } from '../../../base/counts.js';
 import type { TaskState } from '../contract.js';
+import { isSkipped } from './skipped.js';
 
 const NAMES: Readonly<Record<TaskState, string>> = {
   blocked: 'blocked',
@@ -20,6 +21,10 @@ export const STATE_NAMES: readonly string[] = [...new Set(Object.values(NAMES))]
 
 /** Any other word, such as 'expired', is returned unchanged. */
 export const stateName = (state: string): string => (Object.hasOwn(NAMES, state) ? NAMES[state as TaskState] : state);
+
+/** Like stateName(), but tells a skipped task from a cancelled one. */
+export const stateNameOf = (task: { readonly status: string; readonly reason?: string | undefined }): string =>
+  isSkipped(task) ? 'skipped' : stateName(task.status);
 
 /** The states that a user means by a state or its name. Empty if the word is neither. */
 export const statesNamed = (word: string): TaskState[] =>

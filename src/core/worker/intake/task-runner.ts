@@ -211,9 +211,10 @@ export class TaskRunner {
   #needsSlotToClaim({ expiresAt, message }: TaskToClaim): boolean {
     const { capability, unique, limits, locks, tenant, retry } = message;
     // A claimed task no longer expires, however long it waits for a slot.
-    if (expiresAt !== undefined) return true;
+    const offered = this.#deps.offers.get(capability)?.record;
+    if ((expiresAt ?? message.expiration_ms ?? offered?.expiration_ms) !== undefined) return true;
     // After a crash, the task would fail as interrupted, although its handler has not started.
-    if ((retry?.max_attempts ?? this.#deps.offers.get(capability)?.record.retry?.max_attempts) === 1) return true;
+    if ((retry?.max_attempts ?? offered?.retry?.max_attempts) === 1) return true;
     // The claim would release the unique key.
     if (unique?.for === 'until_started') return true;
     // The claim would take locks, or the slots and tokens of limits.

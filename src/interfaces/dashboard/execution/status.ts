@@ -1,6 +1,6 @@
 // The words for the state of a node and for its time segments. Pure functions.
 import type { Execution, ExecutionNode, Segment } from '../../../modules/views/executions/contract.js';
-import { duration, type Mark, markOf, OUTCOME_MARKS } from '../format.js';
+import { duration, type Mark, markOf, OUTCOME_MARKS, SKIPPED } from '../format.js';
 
 const WAITS: Readonly<Record<NonNullable<Segment['reason']>, readonly [Mark, string]>> = {
   dependencies: ['wait', 'waiting for dependencies'],
@@ -25,6 +25,7 @@ export function statusOf(node: ExecutionNode): readonly [Mark, string] {
   if (node.undone) return ['off', node.state === 'dead' ? 'failed, superseded' : 'undone'];
   if (node.outcome !== undefined)
     return [OUTCOME_MARKS[node.outcome], node.kind === 'event' ? 'timed out' : node.outcome];
+  if (node.skipped) return SKIPPED;
   if (node.state === 'dead') return ['dead', 'failed'];
   if (node.state === 'expired') return ['off', 'no longer stored'];
   const reason = hasEnded(node) ? undefined : node.segments.at(-1)?.reason;

@@ -21,11 +21,13 @@ export function useRewindOffers(context: Context | undefined): Offer[] {
 
 export function Actions({ offers, reload }: { readonly offers: readonly Offer[]; readonly reload: () => void }) {
   if (!mayOperate() || offers.length === 0) return null;
-  const perform = async ({ path, body, prompt, letter, startsWorkflow }: Offer): Promise<void> => {
+  const perform = async ({ path, body, prompt, reasonPrompt, letter, startsWorkflow }: Offer): Promise<void> => {
     const answer = prompt === undefined ? '' : await ask(prompt.text, prompt);
     if (answer === undefined) return;
     if (letter !== undefined) return (await mayReplay(letter)) ? replayOne(body!(answer)).then(reload) : undefined;
-    const response = await call<never>('POST', path, body?.(answer) ?? {});
+    const reason = reasonPrompt && (await ask(reasonPrompt.text, reasonPrompt));
+    if (reasonPrompt !== undefined && reason === undefined) return;
+    const response = await call<never>('POST', path, { ...body?.(answer), ...(reasonPrompt && { reason }) });
     if (startsWorkflow) go(at(['runs', (response as { workflow_id: string }).workflow_id]));
     else reload();
   };

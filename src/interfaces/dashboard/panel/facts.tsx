@@ -50,6 +50,7 @@ export function Facts({ details: { task, budget, trace } }: { readonly details: 
       <Fact name="Agent">{agent}</Fact>
       <Fact name="Priority">{priority}</Fact>
       <Fact name="Submitted">{formatTime(submitted_at)}</Fact>
+      <Fact name="Must start by">{task.expires_at && formatTime(task.expires_at)}</Fact>
       <Fact name="Ended">{finished_at && formatTime(finished_at)}</Fact>
       <Fact name="Labels">{chips.length > 0 && chips}</Fact>
       <Fact name="Untrusted">{task.untrusted && `From ${chainText(task.untrusted)}`}</Fact>

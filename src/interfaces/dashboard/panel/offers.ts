@@ -22,6 +22,8 @@ export interface Offer {
     readonly ok: string;
     readonly check?: (text: string) => string | undefined;
   };
+  /** A second prompt, whose answer is the `reason` of the body. */
+  readonly reasonPrompt?: Offer['prompt'];
   readonly isMain?: boolean;
   /** It starts a workflow, whose page opens next. */
   readonly startsWorkflow?: boolean;
@@ -52,6 +54,7 @@ export function taskOffers(details: TaskDetails, context: Context | undefined, s
     ...(why.action === undefined || isStarved ? [] : suggested(why.action, task, scope)),
     ...awaitedEvents(task).map((event) => send(task.id, event)),
     ...(workflow === undefined || isEnded(task) ? [] : [pause]),
+    ...resolve(task),
     ...cancel(details, context),
   ];
 }
@@ -78,6 +81,29 @@ const send = (id: string, event: string): Offer => ({
   },
   isMain: true,
 });
+
+/** Only in a run, where other tasks wait for this one. A task that has failed with a dependency needs that repaired. */
+function resolve({ id, key, status, reason, retired_by, waiting_for }: Task): Offer[] {
+  const isRepairable = status === 'dead' && reason !== 'dependency_failed' && retired_by === undefined;
+  if (key === '' || waiting_for.includes('#outcome') || (isEnded({ status }) && !isRepairable)) return [];
+  return [
+    {
+      label: 'Skip…',
+      command: `muster task skip ${id} --reason REASON`,
+      path: pathOf('tasks', id, 'skip'),
+      body: (text) => ({ reason: text }),
+      prompt: { text: 'Reason for skipping this task. Its dependents run without its result.', kind: 'line', ok: 'Skip' },
+    },
+    {
+      label: 'Complete…',
+      command: `muster task complete ${id} --result JSON --reason REASON`,
+      path: pathOf('tasks', id, 'complete'),
+      body: (text) => ({ result: JSON.parse(text || 'null') }),
+      prompt: { text: 'The result of this task, as JSON', kind: 'json', ok: 'Next', check: (text) => Object(jsonIn(text)).problem },
+      reasonPrompt: { text: 'Reason for completing this task', kind: 'line', ok: 'Complete' },
+    },
+  ];
+}
 
 function cancel({ task, workflow }: TaskDetails, context: Context | undefined): Offer[] {
   const open =

@@ -8,7 +8,7 @@ import type { TaskDetails } from '../../../modules/views/details/contract.js';
 import { caller } from '../api.js';
 import { ApprovalForm } from '../approvals/form.js';
 import { Ago } from '../components.js';
-import { markOf, patternOf, titleOf } from '../format.js';
+import { markOfTask, patternOf, titleOf } from '../format.js';
 import { at } from '../router.js';
 import { SupersededNote } from '../superseded.js';
 import { Actions, Commands, useRewindOffers } from './actions.js';
@@ -41,7 +41,7 @@ export function TaskView({ details, context, reload }: Props) {
     <>
       <Heading
         name={hasOwnName ? context.node.name : titleOf(task)}
-        state={markOf(task.status, task.waiting_for)}
+        state={markOfTask(task)}
         context={context}
       />
       <Figures context={context} attempts={isPassedOn ? undefined : attemptsText(task)} cost={task.cost} />

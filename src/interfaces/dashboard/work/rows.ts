@@ -2,7 +2,7 @@
 
 import type { Task } from '../../../core/tasks/contract.js';
 import type { ListedExecution } from '../../../modules/views/search/contract.js';
-import { costText, count, type Mark, markOf } from '../format.js';
+import { costText, count, type Mark, markOfTask } from '../format.js';
 
 const ENDS = { completed: 'done', failed: 'dead', cancelled: 'off' } as const;
 
@@ -11,7 +11,7 @@ export function stateOfExecution({ state, task }: ListedExecution): readonly [Ma
   // A root that has ended may have added tasks to its run, such as the compensation of a workflow.
   if (task === undefined || ['completed', 'dead', 'cancelled'].includes(task.status)) return ['run', 'running'];
   const waitsForTasks = task.waiting_for.some((target) => !target.startsWith('#') || target.startsWith('#run:'));
-  const [mark, word] = markOf(task.status, task.waiting_for);
+  const [mark, word] = markOfTask(task);
   if (word !== 'suspended') return [mark, word];
   return waitsForTasks ? ['run', 'running'] : ['hold', 'waiting'];
 }

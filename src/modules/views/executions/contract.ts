@@ -47,6 +47,7 @@ const node = z.strictObject({
     .strictObject({ began: z.int(), ended: z.int().optional() })
     .optional()
     .meta({ description: 'Positions in the history: it follows each sibling whose `ended` is at most its `began`.' }),
+  skipped: z.literal(true).optional().meta({ description: 'The task is cancelled because it was skipped.' }),
   outcome: z.enum(['approved', 'refused', 'expired']).optional().meta({
     description: 'How an approval ended. `expired` is also set for a wait for an event.',
   }),

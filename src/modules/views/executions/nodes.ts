@@ -5,7 +5,7 @@ import type { Amounts } from '../../../core/policies/budgets/contract.js';
 import { addAmounts } from '../../../core/policies/costs/rules.js';
 import type { TreeTask } from '../../../core/queue/task/lookup.js';
 import { hasUndoKey } from '../../../core/queue/task/rules/of-workflow.js';
-import { isFinal, MAX_STEP } from '../../../core/tasks/contract.js';
+import { isFinal, isSkipped, MAX_STEP } from '../../../core/tasks/contract.js';
 import type { StoredWorkflow } from '../../../core/workflows/histories/store.js';
 import { readableName } from '../../../integrations/ai/history/model-steps.js';
 import { ownName } from '../tree/names.js';
@@ -46,6 +46,7 @@ export function taskNode(task: TreeTask, history: History | undefined, tree: Tre
     name: ownName(task.step?.includes('/') ? { id, capability, step: readableName(task.step) } : task),
     kind: isUndo ? 'undo' : history !== undefined && !history.workflow.isHidden ? 'workflow' : 'task',
     state: status,
+    ...(isSkipped(task) && { skipped: true as const }),
     capability,
     segments: taskSegments(task, details, { unblockedAt, openedAt: history?.workflow.startedAt }, tree),
   };

@@ -4,11 +4,12 @@
 //       capability=test agent=ann
 //   append e after a            adds to the run
 //   claim a by ann [again]      again: the message is a redelivery
-//   complete|fail|give-up|hand-back a [by ann] [late]
+//   complete|skip|fail|give-up|hand-back a [by ann] [late]
 //                               claims an unclaimed task first; late: uses the token of an older attempt
 //   pick new|started 2 by ann   picks a task of that kind and class from the agent's lists
 //   shelve a                    its agent has read its message, and has no slot for it
 //   redrive a 1                 redrives the task's first death
+//   resolve a skip|complete     as an operator
 //   wait 5s                     fires timers, timeouts and deadlines
 //   approve|cancel a, lose ann, watch a, dispatch a, relay
 
@@ -17,12 +18,14 @@ import type { PickKind } from '../../../../src/core/queue/routing/pick-lists.js'
 import type { NewTask } from '../../../../src/core/queue/submit/store.js';
 import type { TaskStore } from '../../../../src/core/stores.js';
 import type { FailureRule } from '../../../../src/core/tasks/contract.js';
+import { RESOLUTIONS } from '../../../support/task-commands.js';
 import type { EmbeddedTasks } from '../../../support/task-model.js';
 
 const RUN = 'r';
 const ERROR = { code: 'HANDLER_FAILED', message: 'broke' };
 const ENDS: Record<string, AttemptEnd> = {
   complete: { kind: 'returned', output: '"ok"' },
+  skip: { kind: 'returned', output: 'null', skipReason: 'nothing to do' },
   fail: { kind: 'failed', error: ERROR, retryable: true },
   'give-up': { kind: 'failed', error: ERROR, retryable: false },
   'hand-back': { kind: 'handed_back' },
@@ -71,6 +74,10 @@ export class Play {
         return this.#cancel(idOf(words), 'cancelled_by_request');
       case 'redrive':
         return this.#redrive(rest[0]!, rest[1]);
+      case 'resolve': {
+        const outcome = RESOLUTIONS[rest[1] as keyof typeof RESOLUTIONS];
+        return ignoring('resolved', (await this.#store.resolve({ id: idOf(rest[0]!), outcome, by: 'me' })).outcome);
+      }
       case 'lose':
         await this.#store.rescue(words, 2, 500);
         return '';

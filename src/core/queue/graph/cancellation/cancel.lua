@@ -7,7 +7,7 @@
 --   reason
 --   err: JSON
 --   only: "ready" | "limited": only in that state | "approval": only if it needs approval to start |
---     "expiring": only if the expiry of its message still applies | ''
+--     "expiring": only if its expiration has passed and still applies | ''
 --   decision: JSON for the journal | ''
 --   fingerprint: with "expiring", that of the message which has expired | ''
 --   with_descendants: 1 | 0
@@ -39,7 +39,10 @@ local function cancel(given)
   if is_expiring then
     -- The attempt may yet be declined, or end before its handler.
     local RECHECK_MS = 10000
-    if state == 'running' and task.attempt - (task.unstarted or 0) == 1 then
+    if fingerprint == '' and task.start_by and not is_late(task.start_by) then
+      -- A merge has postponed it since the caller's read.
+      is_expiring = false
+    elseif state == 'running' and task.attempt - (task.unstarted or 0) == 1 then
       redis.call('ZADD', KEY.expiring, 'XX', digits(now + RECHECK_MS), id)
     else
       redis.call('ZREM', KEY.expiring, id)

@@ -20,5 +20,5 @@ export function cancelError(
 /** The reason of a task whose result an operator has supplied. No other completed task has a reason. */
 export const COMPLETED_BY_REQUEST = 'completed_by_request';
 
-/** The error code of a task whose published message expired. RabbitMQ's own dead letter has the same. */
+/** The error code of a task that has expired. RabbitMQ's own dead letter has the same. */
 export const MESSAGE_EXPIRED = 'EXPIRED';

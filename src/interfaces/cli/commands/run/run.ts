@@ -1,11 +1,12 @@
 // `muster run`: submits a run from a file. With --wait it shows progress, then the outcome of each task.
 
+import { isSkipped } from '../../../../core/tasks/contract.js';
 import type { Client } from '../../../../app/client/client.js';
 import { describeError } from '../../../../base/errors/describe.js';
 import { compact } from '../../../../base/objects.js';
 import type { Run, Task } from '../../../../core/tasks/contract.js';
 import { attemptsBegun } from '../../../../core/tasks/rules/attempt-count.js';
-import { stateName } from '../../../../core/tasks/rules/state-names.js';
+import { stateNameOf } from '../../../../core/tasks/rules/state-names.js';
 import { readDuration } from '../../input/option-values.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, painted, table } from '../../output/output.js';
@@ -77,7 +78,7 @@ export function runText(state: Run | undefined, tasks: readonly Task[]): string[
     .map((task) => [
       task.key === '' ? task.id : task.key,
       task.capability,
-      painted(stateName(task.status)),
+      painted(stateNameOf(task)),
       String(attemptsBegun(task)),
       task.error === undefined ? (task.reason ?? '') : describeError(task.error).split('\n')[0]!.slice(0, 100),
     ]);
@@ -90,7 +91,7 @@ export function runText(state: Run | undefined, tasks: readonly Task[]): string[
 }
 
 function rank(task: Task): number {
-  return task.status === 'dead' ? 0 : task.status === 'cancelled' ? 1 : 2;
+  return task.status === 'dead' ? 0 : task.status === 'cancelled' && !isSkipped(task) ? 1 : 2;
 }
 
 export function short(task: Task): Partial<Task> {

@@ -25,6 +25,7 @@ export function registerSchedules(program: Command): void {
     )
     .option('--jitter <duration>', 'delay each task by a random time up to this duration')
     .option('--order-key <key>', 'run each task after all earlier tasks with this key have finished')
+    .option('--expiration <duration>', 'do not start a task after it has waited this long')
     .option('--timeout <duration>', 'timeout per attempt, such as 60s')
     .option('--max-attempts <count>', 'maximum attempts per task (default: 3)')
     .option('--agent <id>', 'run the tasks only on this agent')

@@ -30,7 +30,7 @@ import { readRequires } from '../../input/requires.js';
 import { readRootOptions } from '../../input/root-options.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, paint, painted, pairs, table } from '../../output/output.js';
-import { type Args, type Options, text } from '../../program/command.js';
+import { type Args, type Options, optional, text } from '../../program/command.js';
 import { cliCaller, invoke } from '../../runtime/caller.js';
 import { withClient } from '../../runtime/connections.js';
 import { WHOLE_LIST } from '../../runtime/pages.js';
@@ -78,6 +78,7 @@ export function readSchedule(name: string, options: Options): ScheduleSpec {
       ...(agent === undefined ? {} : { assigned_to: readName(agent, '--agent') }),
       ...readRequires(options),
       order_key: text(options, 'orderKey'),
+      expiration_ms: optional(options, 'expiration', readDuration),
       ...ownedBy(readTenant(text(options, 'tenant'))),
       ...readRootOptions(options),
     },
@@ -141,6 +142,7 @@ function scheduleText(schedule: Schedule, next: readonly string[]): string[] {
     ['budget', task.budget && `${costText(task.budget)} per task${task.on_budget_spent === 'ask' ? ', then ask' : ''}`],
     ['labels', task.labels && labelsText(task.labels)],
     ['order key', task.order_key],
+    ['expiration', task.expiration_ms === undefined ? undefined : formatDuration(task.expiration_ms)],
     ['requires', task.requires?.join(', ')],
     ['overlap', schedule.overlap ?? 'skip'],
     ['catch-up', catchUp === 'all' && limit !== undefined ? `all, at most ${limit}` : catchUp],

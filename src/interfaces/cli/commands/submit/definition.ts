@@ -24,6 +24,7 @@ export function registerSubmit(program: Command): void {
     .option('--order-key <key>', 'run after all earlier tasks with this key have finished')
     .option('--timeout <duration>', 'timeout per attempt, such as 60s')
     .option('--deadline <moment>', 'do not run the task after this time: ISO 8601, or a duration from now')
+    .option('--expiration <duration>', 'do not start the task after it has waited this long')
     .option('--delay <duration>', 'wait this long before running the task')
     .option('--max-attempts <count>', 'maximum attempts, including the first (default: 3)')
     .option('--retry-base <duration>', 'maximum backoff before the second attempt (default: 1s)')

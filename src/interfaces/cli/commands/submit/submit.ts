@@ -138,6 +138,7 @@ function readOptions(options: Options): SubmitOptions {
     idempotencyKey,
     ...(timeout === undefined ? {} : { timeoutMs: readDuration(timeout, '--timeout') }),
     ...(deadline === undefined ? {} : deadlineOf(deadline)),
+    expirationMs: optional(options, 'expiration', readDuration),
     ...(delay === undefined ? {} : { delayMs: readDuration(delay, '--delay') }),
     ...(agent === undefined ? {} : { assignedTo: readName(agent, '--agent') }),
     ...readRequires(options),

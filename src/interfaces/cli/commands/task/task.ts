@@ -22,7 +22,7 @@ import type { PastAttempt, Task } from '../../../../core/tasks/contract.js';
 import { findRefusal, refusedOutcome } from '../../../../core/tasks/refusals.js';
 import { attemptColumn, countedAttempt } from '../../../../core/tasks/rules/attempt-count.js';
 import { errorLine } from '../../../../core/tasks/rules/error-line.js';
-import { countsByName, stateName } from '../../../../core/tasks/rules/state-names.js';
+import { countsByName, stateNameOf } from '../../../../core/tasks/rules/state-names.js';
 import { findBySourceId, matchesText, resolveSourceId } from '../../../../core/tasks/source-id.js';
 import { findTasks } from '../../../../core/tasks/views/list.js';
 import { MAX_READY } from '../../../../core/tasks/views/ready.js';
@@ -111,7 +111,7 @@ function row(task: Task, nowMs: number): string[] {
     task.id,
     task.capability,
     task.priority,
-    painted(stateName(task.status)),
+    painted(stateNameOf(task)),
     attemptColumn(task),
     age,
     task.agent ?? '',
@@ -218,7 +218,7 @@ function taskText(task: ShownTask): string[] {
     ['capability', task.capability],
     ['moved from', task.moved_from?.join(', ')],
     ['priority', `${task.priority}${task.submitted_priority ? ` (submitted as ${task.submitted_priority})` : ''}`],
-    ['state', painted(stateName(task.status))],
+    ['state', painted(stateNameOf(task))],
     ['reason', task.reason],
     ['retired by', task.retired_by],
     [
@@ -256,6 +256,8 @@ function taskText(task: ShownTask): string[] {
     ['finished', task.finished_at],
     ['due', task.due_at],
     ['deadline', task.deadline_at],
+    ['expiration', task.expiration_ms === undefined ? undefined : formatDuration(task.expiration_ms)],
+    ['must start by', task.expires_at],
     ['trace', task.traceparent?.split('-')[1]],
     ['input', task.parameters_blob ? `${blobText(task.parameters_blob)}; --json prints it` : json(task.parameters)],
     ['result', task.result_blob ? `${blobText(task.result_blob)}; --json prints it` : json(task.result)],

@@ -42,6 +42,7 @@ export function registerTriggers(program: Command): void {
       '-p, --priority <class>',
       "P0 (most urgent) to P3, critical to low, 1-10, or a template (default: the message's, or P2)",
     )
+    .option('--expiration <duration>', 'do not start a task after it has waited this long')
     .option('--order-key <key>', 'run each task after all earlier tasks with this key have finished')
     .option('--requires <tag>', 'run the tasks only on agents with this tag; may be repeated', collect)
     .option('--lock <name>', 'a lock that the task needs; may hold templates and be repeated', collect)

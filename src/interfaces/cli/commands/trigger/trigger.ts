@@ -44,6 +44,7 @@ export async function triggerSet(output: Output, [name]: Args, options: Options)
     ...(priority !== undefined && { priority: priority.includes('${') ? priority : readPriority(priority) }),
     ...readRequires(options),
     order_key: text(options, 'orderKey'),
+    expiration_ms: optional(options, 'expiration', readDuration),
     tenant: text(options, 'tenant'),
     locks: options.lock,
     limits: options.limit,

@@ -94,7 +94,7 @@ const REASONS: Readonly<Record<TaskReason, (snapshot: StoredTaskSnapshot) => str
       : `its input does not match the schema of '${snapshot.task.capability}'${lastError(snapshot)}`,
   deadline: (snapshot) =>
     snapshot.task.error?.code === MESSAGE_EXPIRED
-      ? "it did not start within the 'expiration' of its AMQP message"
+      ? `it expired, because it did not start by ${snapshot.task.expires_at ?? 'the end of its expiration'}`
       : `it missed its deadline, ${snapshot.task.deadline_at ?? 'unknown'}, after ${count(attemptsBegun(snapshot.task), 'attempt')}${whileWaiting(snapshot)}${tooLate(snapshot)}`,
   timeout: (snapshot) =>
     `attempt ${countedAttempt(snapshot.task)} of ${snapshot.task.max_attempts} timed out${lastError(snapshot)}`,

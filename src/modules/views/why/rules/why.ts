@@ -61,7 +61,7 @@ export function why(snapshot: WhySnapshot): Why {
 function answer(snapshot: WhySnapshot): Explained {
   const { task, openApproval } = snapshot;
   if (task === undefined) return explainMissing(snapshot);
-  const state = explain({ ...snapshot, task });
+  const state = withExpiration(explain({ ...snapshot, task }), task, snapshot.nowMs);
   if (openApproval === undefined) return state;
   const { task: asker, key } = openApproval;
   return {
@@ -69,6 +69,13 @@ function answer(snapshot: WhySnapshot): Explained {
     sentence: `${endSentence(state.sentence)} ${openApprovalText(openApproval, snapshot)}`,
     facts: { ...state.facts, open_approval: { task: asker, key } },
   };
+}
+
+function withExpiration(state: Explained, { status, expires_at }: StoredTaskSnapshot['task'], nowMs: number): Explained {
+  if (expires_at === undefined || isFinal(status)) return state;
+  const leftMs = Date.parse(expires_at) - nowMs;
+  const when = leftMs > 0 ? `expires unless it starts within ${formatDuration(leftMs)}` : 'has expired, and will not start';
+  return { ...state, sentence: `${endSentence(state.sentence)} It ${when}`, facts: { ...state.facts, expires_at } };
 }
 
 function explainMissing(snapshot: WhySnapshot): Explained {
