@@ -175,7 +175,7 @@ it('a changed priority applies to a waiting task', async () => {
 
 it('a scan that finds nothing ends its branch', async () => {
   const { scan } = await follow(example('guides/runs', 'context.skip'), 'scan');
-  await join(scan);
+  await offer(scan);
   expect(await outcome(await start('scan', { outdated: [] }))).toMatchObject({ reason: 'skipped' });
 });
 

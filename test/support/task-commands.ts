@@ -383,7 +383,7 @@ function randomOpenings(chance: Chance): Command {
   const capabilities = chance
     .some(CAPABILITIES, 2)
     .map((name) => ({ name, slots: chance.below(4), urgent: chance.below(5), prefetch: chance.one([0, 0, 2]) }));
-  return { do: 'setOpenings', agent, instance: `${agent}-1`, capabilities };
+  return { do: 'setOpenings', instance: `${agent}-1`, capabilities };
 }
 
 function randomGates(chance: Chance, { now }: TaskModel): Command {
@@ -551,7 +551,18 @@ export const RESOLUTIONS = {
 
 function randomRedrive(chance: Chance, model: TaskModel): Command {
   if (chance.hit(0.2)) {
-    const id = anyTask(chance, model, 'blocked', 'scheduled', 'limited', 'ready', 'running', 'suspended', 'retrying', 'dead');
+    const id = anyTask(
+      chance,
+      model,
+      'blocked',
+      'scheduled',
+      'limited',
+      'ready',
+      'running',
+      'suspended',
+      'retrying',
+      'dead',
+    );
     return { do: 'resolve', id, outcome: chance.one(Object.values(RESOLUTIONS)), by: 'olga' };
   }
   if (chance.hit(0.4)) {

@@ -72,7 +72,9 @@ async function problemsOf(instance: CoreInstance, capability: string, result: un
   // Loaded on first use, since the validator is large.
   const { checkAgainst } = require('../../base/json/schema.js') as typeof import('../../base/json/schema.js');
   const offers = (await instance.agents()).byCapability(capability).flatMap(({ capabilities }) => capabilities);
-  const verdicts = offers.filter(({ name }) => name === capability).map((offer) => checkAgainst(offer.result ?? {}, result));
+  const verdicts = offers
+    .filter(({ name }) => name === capability)
+    .map((offer) => checkAgainst(offer.result ?? {}, result));
   return verdicts.find((problems) => problems.length === 0) ?? verdicts[0] ?? [];
 }
 

@@ -15,7 +15,13 @@ import type { Cancelled } from '../../core/queue/graph/cancellation/sweep.js';
 import { WaitTimeout } from '../../core/queue/waits/errors.js';
 import type { RunOutcome } from '../../core/queue/waits/store.js';
 import type { CapabilityContract } from '../../core/tasks/capability-contract.js';
-import type { ApproveOptions, RefuseOptions, ResolveOptions, RunHandle, SubmitOptions } from '../../core/tasks/client.js';
+import type {
+  ApproveOptions,
+  RefuseOptions,
+  ResolveOptions,
+  RunHandle,
+  SubmitOptions,
+} from '../../core/tasks/client.js';
 import type { Run, RunSpec, Task, TaskOutcome } from '../../core/tasks/contract.js';
 import { TaskHandle } from '../../core/tasks/handle.js';
 import { toFields } from '../../core/tasks/option-fields.js';
@@ -262,7 +268,11 @@ export class HttpClient {
   }
 
   /** Like skip(), but the task completes with `result`. */
-  complete<Out>(task: TaskHandle<Out> | string, result: NoInfer<Out>, options: Pick<ResolveOptions, 'reason'>): Promise<boolean> {
+  complete<Out>(
+    task: TaskHandle<Out> | string,
+    result: NoInfer<Out>,
+    options: Pick<ResolveOptions, 'reason'>,
+  ): Promise<boolean> {
     return this.#change('tasks', task, '/complete', { ...options, result: result ?? null }, 'changed');
   }
 

@@ -60,7 +60,13 @@ export function rootFlags(
 }
 
 /** The last argument of client.submit(), preceded by a comma; '' without options. */
-export function rootArgument({ budget, on_budget_spent: onBudgetSpent, labels, tenant, expiration_ms }: TaskFields): string {
+export function rootArgument({
+  budget,
+  on_budget_spent: onBudgetSpent,
+  labels,
+  tenant,
+  expiration_ms,
+}: TaskFields): string {
   const options = JSON.stringify({ tenant, budget, onBudgetSpent, labels, expirationMs: expiration_ms });
   return options === '{}' ? '' : `, ${options}`;
 }

@@ -222,7 +222,12 @@ interface InputProps {
 
 function Input({ schema, isPattern, send, programs: programsOf }: InputProps) {
   const form = useForm(schema, { blank: '{}' });
-  const [root, setRoot] = useState<TypedRoot>({ budget: '', asks: false, labels: '', ...(!isPattern && { expiration: '' }) });
+  const [root, setRoot] = useState<TypedRoot>({
+    budget: '',
+    asks: false,
+    labels: '',
+    ...(!isPattern && { expiration: '' }),
+  });
   const submit = async (): Promise<void> => go(at(['runs', await send(form.take(), rootFieldsOf(root))]));
   return (
     <div class="split">

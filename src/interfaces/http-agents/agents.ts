@@ -2,8 +2,6 @@
 // process. An agent gets an instance id when it registers. Its tasks belong to that instance, and its requests renew
 // the instance's lease.
 
-import { hasEndedWith } from '../../core/tasks/bus-only/reports.js';
-import type { FinalState } from '../../core/tasks/contract.js';
 import type { z } from 'zod';
 import type { Instance } from '../../app/instance.js';
 import type { HttpTask } from '../../app/manager/on-behalf/claimed-task.js';
@@ -33,8 +31,8 @@ import { type AgentRecord, agentCard, isReplica } from '../../core/registry/cont
 import { AgentNotFound, AgentReplaced } from '../../core/registry/errors.js';
 import { requireEnforceable } from '../../core/registry/input-schemas.js';
 import { findAgent } from '../../core/registry/manage.js';
-import { reportsOf } from '../../core/tasks/bus-only/reports.js';
-import type { Task } from '../../core/tasks/contract.js';
+import { hasEndedWith, reportsOf } from '../../core/tasks/bus-only/reports.js';
+import type { FinalState, Task } from '../../core/tasks/contract.js';
 import { settleFor, settleForDeps } from '../../core/tasks/on-behalf/settle.js';
 import { removeFromRegistry } from '../../core/tasks/recovery/remove-agent.js';
 import { dependenciesOf } from '../../core/worker/attempt/dependencies.js';

@@ -2,7 +2,6 @@
 // operations/registry.ts, and claiming in api/routes/claim.ts.
 
 import { z } from 'zod';
-import { skipReason } from '../../core/tasks/contract.js';
 import type { Instance } from '../../app/instance.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { httpAdviceFields, reportedAdvice } from '../../base/errors/reported-advice.js';
@@ -18,6 +17,7 @@ import { modelName } from '../../core/policies/costs/contract.js';
 import { MAX_AWAITED } from '../../core/policies/limits/store.js';
 import { lockMode, lockName } from '../../core/policies/locks/contract.js';
 import { untrusted } from '../../core/queue/task/untrusted/contract.js';
+import { skipReason } from '../../core/tasks/contract.js';
 import { outcomeOptions, recentOutcome } from '../../core/worker/outcomes/contract.js';
 import { type AttemptRef, type HttpAgents, httpAgentsOf } from '../http-agents/agents.js';
 import { drainFor, WouldSuspend } from '../http-agents/budget.js';
@@ -387,8 +387,12 @@ export const operations = [
     (agents, attempt, { output }) => agents.complete(attempt, output),
     { carriesValues: true },
   ),
-  report('skip', 'skipBranch', 'Skip a task and its dependents, without failing its run', skipping, (agents, attempt, given) =>
-    agents.skip(attempt, given.reason),
+  report(
+    'skip',
+    'skipBranch',
+    'Skip a task and its dependents, without failing its run',
+    skipping,
+    (agents, attempt, given) => agents.skip(attempt, given.reason),
   ),
   report(
     'fail',

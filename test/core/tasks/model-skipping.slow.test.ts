@@ -64,7 +64,8 @@ async function workOff(tasks: readonly NewTask[], fates: ReadonlyMap<string, Fat
       const fate = fates.get(id)!;
       const waive = () => store.resolve({ id, outcome: RESOLUTIONS.skip, by: 'olga' });
       const hasDied = state === 'dead' && reason !== 'dependency_failed';
-      if (state === 'ready') steps.push(() => store.claim({ id, holder: `agent-${id}-${attempt}`, redelivered: false }));
+      if (state === 'ready')
+        steps.push(() => store.claim({ id, holder: `agent-${id}-${attempt}`, redelivered: false }));
       if (state === 'running') {
         const dies = fate === 'waives' || (fate === 'flaky' && deaths === 0);
         const verdict = dies ? DIE : fate === 'skips' ? SKIP : COMPLETE;

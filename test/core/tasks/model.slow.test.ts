@@ -39,7 +39,8 @@ describe('after any command', () => {
       // A batch may move a task two steps: released and claimed, or claimed and handed back.
       if (!isFinal(state) || (record.state === state && record.outcome === outcome)) continue;
       // An operator may also end a dead task in another way, and with it those that it revives.
-      if (command.do === 'resolve' && (state === 'dead' || before.tasks.get(record.task.id)!.failedDependencies > 0)) continue;
+      if (command.do === 'resolve' && (state === 'dead' || before.tasks.get(record.task.id)!.failedDependencies > 0))
+        continue;
       if (command.do !== 'redrive' || record.outcome !== undefined) return broken(record);
     }
     return undefined;

@@ -1,10 +1,10 @@
 // A handler ends its branch, and an operator skips or completes a task. scenarios/ has the rules of the graph.
 
 import { z } from 'zod';
+import { storeReader } from '../../../src/app/stores.js';
 import { agent, capability, NonRetryableError, type Offer, workflow } from '../../../src/index.js';
 import { ManualWorld } from '../../../src/interfaces/testing/index.js';
 import { explain } from '../../../src/modules/views/why/read.js';
-import { storeReader } from '../../../src/app/stores.js';
 
 let world: ManualWorld;
 beforeEach(async () => {
@@ -38,12 +38,21 @@ describe('a handler that skips', () => {
   });
 
   it('fails if it throws afterwards', async () => {
-    await start(test.handle((_, { skip }) => Promise.resolve(skip('no')).finally(() => Promise.reject(new NonRetryableError('cleanup')))));
+    await start(
+      test.handle((_, { skip }) =>
+        Promise.resolve(skip('no')).finally(() => Promise.reject(new NonRetryableError('cleanup'))),
+      ),
+    );
     expect(await world.until(world.client.outcome('r.test'))).toMatchObject({ status: 'dead' });
   });
 
   it('counts as a completed run if it stands alone', async () => {
-    await world.until(agent('ann', test.handle((_, { skip }) => skip('no'))).start(world.client));
+    await world.until(
+      agent(
+        'ann',
+        test.handle((_, { skip }) => skip('no')),
+      ).start(world.client),
+    );
     const task = await world.until(world.client.submit(test, {}));
     expect(await world.until(world.client.runOutcome(task.id))).toMatchObject({ status: 'completed' });
     expect(await world.client.runState(task.id)).toMatchObject({ status: 'completed', failed: 0 });
@@ -69,11 +78,16 @@ describe('an operator', () => {
 
   it('is recorded once in the journal, however often the call is repeated', async () => {
     await start(flaky, { delay_ms: 60_000 });
-    const changed = [await world.until(world.client.skip('r.test', BY)), await world.until(world.client.skip('r.test', BY))];
+    const changed = [
+      await world.until(world.client.skip('r.test', BY)),
+      await world.until(world.client.skip('r.test', BY)),
+    ];
     expect(changed).toEqual([true, false]);
-    expect(await world.client.instance.ports.journal.read({ limit: 10 }).then((all) => all.filter(({ object }) => object === 'r.test'))).toMatchObject([
-      { actor: 'olga', action: 'task.skip', object: 'r.test', reason: BY.reason },
-    ]);
+    expect(
+      await world.client.instance.ports.journal
+        .read({ limit: 10 })
+        .then((all) => all.filter(({ object }) => object === 'r.test')),
+    ).toMatchObject([{ actor: 'olga', action: 'task.skip', object: 'r.test', reason: BY.reason }]);
   });
 
   it('completes a running task, which aborts its handler and cancels its subtasks', async () => {
@@ -101,10 +115,16 @@ describe('an operator', () => {
   });
 
   it('completes a blocked task once its dependency has completed', async () => {
-    await start(test.handle(() => ({ passed: 1 })), { delay_ms: 60_000 });
+    await start(
+      test.handle(() => ({ passed: 1 })),
+      { delay_ms: 60_000 },
+    );
     await world.until(world.client.complete('r.pr', { url: 'é/1', none: [] }, BY));
     expect(await why('r.pr')).toMatch(/waiting for 1 of 1 task.*then skipped or completed/);
-    expect(await world.until(world.client.outcome('r.pr'))).toMatchObject({ attempt: 0, output: { url: 'é/1', none: [] } });
+    expect(await world.until(world.client.outcome('r.pr'))).toMatchObject({
+      attempt: 0,
+      output: { url: 'é/1', none: [] },
+    });
     expect(await world.client.task('r.test')).toMatchObject({ status: 'completed' });
   });
 

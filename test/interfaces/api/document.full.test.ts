@@ -353,7 +353,11 @@ describe('every operation', () => {
       ['supplyResult', { reason: 'a test', result: 1 }, 'completed'],
     ] as const) {
       const { body: open } = await call('submitTask', { body: { capability: 'offered-by-nobody' } });
-      expect((await call(id, { path: { task_id: open.id }, body })).body).toEqual({ id: open.id, changed: true, status });
+      expect((await call(id, { path: { task_id: open.id }, body })).body).toEqual({
+        id: open.id,
+        changed: true,
+        status,
+      });
       expect((await call(id, { path: { task_id: parked.id }, body })).body).toMatchObject({ code: 'OUTCOME_FIXED' });
     }
 

@@ -4,7 +4,9 @@
 -- @include core/queue/graph/cancellation/cancel-gate
 
 -- An expired run is deleted incrementally, so data that the task needs may be gone.
-local function is_half_deleted(id, task) return task.in_run and redis.call('HGET', KEY.run((split(id))), RUN.half_deleted) end
+local function is_half_deleted(id, task)
+  return task.in_run and redis.call('HGET', KEY.run((split(id))), RUN.half_deleted)
+end
 
 -- Reverts the changes that ending a task made to its record and its run, and exempts it from earlier cancellations.
 local function reopen(ended, in_run, deadline, root)

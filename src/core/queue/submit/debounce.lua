@@ -40,7 +40,9 @@ return function(holder, body, debounce, reply)
   if max_wait ~= '0' then starts = math.min(starts, task.submitted_at + max_wait) end
   if task.deadline_at and tonumber(task.deadline_at) <= math.max(starts, now) then return false end
   -- An expiration counts from the end of the delay, but that of a published message cannot be postponed.
-  if task.start_by and tonumber(task.start_by) <= (task.expiration and now or math.max(starts, now)) then return false end
+  if task.start_by and tonumber(task.start_by) <= (task.expiration and now or math.max(starts, now)) then
+    return false
+  end
   local stored = redis.call('GET', body_key)
   redis.call(
     'SET',

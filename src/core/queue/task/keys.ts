@@ -235,7 +235,10 @@ export const queueFields = {
   not_before: time('nb', 'ms before which it must not start'),
   is_held: flag('hr', '1: a repair has stored it from a waitlist, and only that has set `not_before`'),
   deadline_at: time('d', 'ms after which it is dead'),
-  expiration: number('ex', 'ms that it may wait for its first attempt, unless its published message has set `start_by`'),
+  expiration: number(
+    'ex',
+    'ms that it may wait for its first attempt, unless its published message has set `start_by`',
+  ),
   start_by: time('sb', 'ms when it expires, and its first attempt can no longer start'),
   unstarted: number('us', 'with `start_by`: attempts that ended before their handler'),
   published_in: usual(number('mp', 'class of the task queue that has its published message')),

@@ -25,7 +25,8 @@ if is_archived(id) then return { 'archived', id } end
 local task, outcome = read_task(id), cjson.decode(outcome_json)
 local state = task.state
 if not state or is_open(id) or is_half_deleted(id, task) then return { 'unknown' } end
-local has_fallen = ended_by_dependency(state, task.reason) or state == 'dead' and (tonumber(task.failed_dependencies) or 0) > 0
+local has_fallen = ended_by_dependency(state, task.reason)
+  or state == 'dead' and (tonumber(task.failed_dependencies) or 0) > 0
 if has_fallen then return { 'fell' } end
 if state == 'completed' or state == 'cancelled' or task.retired_by then return { 'ended', state, task.reason or '' } end
 local stored = lazy.fixed_outcome.read(id)

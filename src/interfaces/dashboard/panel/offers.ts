@@ -92,14 +92,23 @@ function resolve({ id, key, status, reason, retired_by, waiting_for }: Task): Of
       command: `muster task skip ${id} --reason REASON`,
       path: pathOf('tasks', id, 'skip'),
       body: (text) => ({ reason: text }),
-      prompt: { text: 'Reason for skipping this task. Its dependents run without its result.', kind: 'line', ok: 'Skip' },
+      prompt: {
+        text: 'Reason for skipping this task. Its dependents run without its result.',
+        kind: 'line',
+        ok: 'Skip',
+      },
     },
     {
       label: 'Complete…',
       command: `muster task complete ${id} --result JSON --reason REASON`,
       path: pathOf('tasks', id, 'complete'),
       body: (text) => ({ result: JSON.parse(text || 'null') }),
-      prompt: { text: 'The result of this task, as JSON', kind: 'json', ok: 'Next', check: (text) => Object(jsonIn(text)).problem },
+      prompt: {
+        text: 'The result of this task, as JSON',
+        kind: 'json',
+        ok: 'Next',
+        check: (text) => Object(jsonIn(text)).problem,
+      },
       reasonPrompt: { text: 'Reason for completing this task', kind: 'line', ok: 'Complete' },
     },
   ];

@@ -39,11 +39,7 @@ export function TaskView({ details, context, reload }: Props) {
   const isOnlyAttempt = attempts.length === 1 && attempts[0]!.error.message === error?.message;
   return (
     <>
-      <Heading
-        name={hasOwnName ? context.node.name : titleOf(task)}
-        state={markOfTask(task)}
-        context={context}
-      />
+      <Heading name={hasOwnName ? context.node.name : titleOf(task)} state={markOfTask(task)} context={context} />
       <Figures context={context} attempts={isPassedOn ? undefined : attemptsText(task)} cost={task.cost} />
       <Failure error={task.status === 'cancelled' ? undefined : error} cause={context?.cause} />
       <Why details={details} isPassedOn={isPassedOn} />

@@ -167,7 +167,8 @@ export class RedisAuditStore implements AuditStore {
     for (let from = 0; ; from += PAGE) {
       const members = await withStoreErrors(() => this.#redis.lrange(this.#keys.members(run), from, from + PAGE - 1));
       const pipeline = this.#redis.pipeline();
-      for (const key of members) pipeline.hmget(this.#keys.task(joinTaskId(run, key)), TASK.state.stored, TASK.reason.stored);
+      for (const key of members)
+        pipeline.hmget(this.#keys.task(joinTaskId(run, key)), TASK.state.stored, TASK.reason.stored);
       const states = await withStoreErrors(() => replies(pipeline));
       for (const [state, reason] of states as [NonNullable<DependencySnapshot['state']> | null, string | null][]) {
         if (state === null) continue;

@@ -65,6 +65,8 @@ function nameOfRun(root: string, top: readonly TreeTask[], run: Run | undefined)
 function stateOf(top: readonly TreeTask[], run: Run | undefined): Execution['state'] {
   if (run?.status === 'open' || top.some(({ status }) => !isFinal(status))) return 'running';
   if (top.some(({ status }) => status === 'dead')) return 'failed';
-  const isCancelled = top.some((task) => task.status === 'cancelled' && task.reason !== 'dependency_skipped' && !isSkipped(task));
+  const isCancelled = top.some(
+    (task) => task.status === 'cancelled' && task.reason !== 'dependency_skipped' && !isSkipped(task),
+  );
   return isCancelled ? 'cancelled' : 'completed';
 }

@@ -97,13 +97,16 @@ const BLOCKING_STATES = [
 
 /** Whether the task is blocked only by other tasks, one of which is the actual cause. */
 const isBehindAnother = ({ status, waiting_for: targets }: Task): boolean =>
-  status === 'blocked' && targets.length > 0 && !targets.some((target) => target.startsWith('#') && target !== FIXED_OUTCOME);
+  status === 'blocked' &&
+  targets.length > 0 &&
+  !targets.some((target) => target.startsWith('#') && target !== FIXED_OUTCOME);
 
 /** The task that a run waits for. If the run has ended, the task that failed first. */
 async function findBlocker({ tasks }: CoreReader, run: string): Promise<Task | undefined> {
   let best: Task | undefined;
   for await (const task of eachTask(tasks, { run, outline: true, limit: Number.POSITIVE_INFINITY })) {
-    if (best === undefined || rankOf(task) < rankOf(best) || (best.status === 'completed' && !isSkipped(task))) best = task;
+    if (best === undefined || rankOf(task) < rankOf(best) || (best.status === 'completed' && !isSkipped(task)))
+      best = task;
     if (rankOf(best) === 0) break;
   }
   return best;

@@ -1,10 +1,10 @@
 // `muster run`: submits a run from a file. With --wait it shows progress, then the outcome of each task.
 
-import { isSkipped } from '../../../../core/tasks/contract.js';
 import type { Client } from '../../../../app/client/client.js';
 import { describeError } from '../../../../base/errors/describe.js';
 import { compact } from '../../../../base/objects.js';
 import type { Run, Task } from '../../../../core/tasks/contract.js';
+import { isSkipped } from '../../../../core/tasks/contract.js';
 import { attemptsBegun } from '../../../../core/tasks/rules/attempt-count.js';
 import { stateNameOf } from '../../../../core/tasks/rules/state-names.js';
 import { readDuration } from '../../input/option-values.js';

@@ -71,10 +71,15 @@ function answer(snapshot: WhySnapshot): Explained {
   };
 }
 
-function withExpiration(state: Explained, { status, expires_at }: StoredTaskSnapshot['task'], nowMs: number): Explained {
+function withExpiration(
+  state: Explained,
+  { status, expires_at }: StoredTaskSnapshot['task'],
+  nowMs: number,
+): Explained {
   if (expires_at === undefined || isFinal(status)) return state;
   const leftMs = Date.parse(expires_at) - nowMs;
-  const when = leftMs > 0 ? `expires unless it starts within ${formatDuration(leftMs)}` : 'has expired, and will not start';
+  const when =
+    leftMs > 0 ? `expires unless it starts within ${formatDuration(leftMs)}` : 'has expired, and will not start';
   return { ...state, sentence: `${endSentence(state.sentence)} It ${when}`, facts: { ...state.facts, expires_at } };
 }
 
