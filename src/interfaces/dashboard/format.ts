@@ -3,8 +3,8 @@
 import { formatDuration } from '../../base/time/duration.js';
 import { RUN_PATTERN } from '../../core/queue/task/rules/of-pattern.js';
 import { RESUMED, undoneBy } from '../../core/queue/task/rules/of-workflow.js';
+import { isSkipped } from '../../core/queue/task/rules/skipped.js';
 import type { Task, TaskState } from '../../core/tasks/contract.js';
-import { isSkipped } from '../../core/tasks/rules/skipped.js';
 import { stateName } from '../../core/tasks/rules/state-names.js';
 
 export const SECOND = 1000;

@@ -117,14 +117,11 @@ it('keeps the expiration of a task that is moved', async () => {
 });
 
 it('never expires the compensation of a workflow', async () => {
-  const trip = workflow(
-    capability('trip', SHORT),
-    async (_, flow) => {
-      await flow.step('book', () => 1, { undo: () => void ran.push('undo') });
-      await flow.sleep('wait', 3_600_000);
-      return null;
-    },
-  );
+  const trip = workflow(capability('trip', SHORT), async (_, flow) => {
+    await flow.step('book', () => 1, { undo: () => void ran.push('undo') });
+    await flow.sleep('wait', 3_600_000);
+    return null;
+  });
   const ann = await world.until(agent('ann', trip).start(world.client));
   const task = await world.until(world.client.submit('trip'));
   await world.advance(3000);

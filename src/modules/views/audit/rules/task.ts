@@ -6,7 +6,6 @@ import { LOCKS_PLACE, readUses } from '../../../../core/policies/limits/uses.js'
 import { waitQueueName } from '../../../../core/policies/limits/wait-queue-name.js';
 import { DISPATCH_MS, isConfirmed } from '../../../../core/queue/deliver/rules/outbox.js';
 import { ORDER_FAULTS } from '../../../../core/queue/submit/rules/order.js';
-import { APPROVAL, ORDER } from '../../../../core/queue/task/rules/reserved-keys.js';
 import { isFinal } from '../../../../core/tasks/contract.js';
 import type { DependencySnapshot, RecordSnapshot, TaskSnapshot } from '../store.js';
 import { type Finding, INVARIANTS, type MainPlace, type Repair, RULES, type RuleName } from './invariants.js';
