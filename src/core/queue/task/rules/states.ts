@@ -3,7 +3,7 @@
 import type { ErrorRecord } from '../../../../base/errors/record.js';
 import type { TaskReason, TaskState } from '../../../tasks/contract.js';
 
-/** The stored states. 'dispatched' is derived: a ready task whose message the broker confirmed. */
+/** The stored states. 'dispatched' is derived: a ready task with a confirmed message or a list entry. */
 export type StoredState = Exclude<TaskState, 'dispatched'>;
 
 /** The error that is stored with a cancelled task. */
@@ -17,5 +17,8 @@ export function cancelError(
   };
 }
 
-/** The error code of a task whose published message expired. RabbitMQ's own dead letter has the same. */
+/** The reason of a task whose result an operator has supplied. No other completed task has a reason. */
+export const COMPLETED_BY_REQUEST = 'completed_by_request';
+
+/** The error code of a task that has expired. RabbitMQ's own dead letter has the same. */
 export const MESSAGE_EXPIRED = 'EXPIRED';
