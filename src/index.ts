@@ -75,9 +75,10 @@ export type {
   AgentRecord,
   CapabilityRecord,
 } from './core/registry/contract.js';
-export type { Schedules } from './core/schedules/client.js';
+export type { ScheduleOptions, Schedules } from './core/schedules/client.js';
 export type { Schedule, ScheduleSpec } from './core/schedules/contract.js';
 export type { CapabilityOptions } from './core/tasks/capability-contract.js';
+export type { RunOptions, RunTask } from './core/tasks/client.js';
 export type { Run, RunSpec, Task, TaskOutcome, TaskSpec, TaskState } from './core/tasks/contract.js';
 export type { LabelFilter, TaskListOptions } from './core/tasks/views/list.js';
 export type { ReadyForWork } from './core/tasks/views/ready.js';

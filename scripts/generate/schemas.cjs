@@ -64,10 +64,10 @@ function asyncapi({ contracts, topology, events, version }) {
       reply_to: { description: 'The property `reply_to` of what is answered.' },
     }),
     taskReply: channel(
-      'Outcomes of published tasks',
+      'Outcomes of published tasks and runs',
       `${prefix}.replies.{user}`,
       { is: 'queue', queue: { name: `${prefix}.replies.{user}`, durable: true, vhost: '/' } },
-      ['taskReply'],
+      ['taskReply', 'runReply'],
       { user: { description: "The publisher's RabbitMQ user, optionally with a colon and a suffix." } },
     ),
     event: channel('Events', topology.eventKey('{event}'), exchange('event'), ['event'], {
@@ -108,7 +108,9 @@ function asyncapi({ contracts, topology, events, version }) {
       takeTask: operation('receive', 'taskQueue', 'Take a task; acked once its start request has a response.', {
         ack: true,
       }),
-      takeOutcome: operation('receive', 'taskReply', 'Take the outcome of a task with x-muster-reply.', { ack: true }),
+      takeOutcome: operation('receive', 'taskReply', 'Take the outcome of a task or run with x-muster-reply.', {
+        ack: true,
+      }),
       submitRun: operation('send', 'submit', 'Publish a run; answered if it names reply_to.', kept, 'reply'),
       report: operation(
         'send',
@@ -128,6 +130,7 @@ function asyncapi({ contracts, topology, events, version }) {
         task: message(contracts, 'task', 'task'),
         run: message(contracts, 'run', 'run'),
         taskReply: message(contracts, 'task-reply', 'task_reply'),
+        runReply: message(contracts, 'run-reply', 'run_reply'),
         runResponse: message(contracts, 'run-response', 'run_response'),
         report: message(contracts, 'report'),
         startRequest: message(contracts, 'start-request'),
@@ -141,6 +144,7 @@ function asyncapi({ contracts, topology, events, version }) {
           'task',
           'run',
           'task-reply',
+          'run-reply',
           'run-response',
           'report',
           'start-request',

@@ -14,7 +14,7 @@ export const workIndexes = (keys: CoreKeys) => ({
   ready: [keys.ready(0), keys.ready(1), keys.ready(2), keys.ready(3), keys.routes],
   endings: [keys.endings],
   overdue: [keys.deadlines, keys.expiring],
-  sweeps: [keys.sweeps],
+  sweeps: [keys.sweeps, keys.replacing],
   deaths: [keys.burying],
   replies: [keys.replies],
   schedules: [keys.schedules],

@@ -33,6 +33,7 @@ const SUBMITTED = ['run', 'schedule', 'limit', 'pattern'];
 /** Produced and printed by one process, for people and for programs that select the fields they need. */
 const PRINTED = [
   'task-reply',
+  'run-reply',
   'agent-record',
   'task-record',
   'run-record',

@@ -45,10 +45,11 @@ import {
   type ApproveOptions,
   type RefuseOptions,
   type RunHandle,
+  type RunOptions,
   type SubmitOptions,
   TaskHandle,
 } from '../../core/tasks/client.js';
-import type { Run, RunSpec, Task, TaskOutcome } from '../../core/tasks/contract.js';
+import type { Run, Task, TaskOutcome } from '../../core/tasks/contract.js';
 import { failureOfOutcome } from '../../core/tasks/read-result.js';
 import type { LabelFilter, TaskListOptions } from '../../core/tasks/views/list.js';
 import { type ReadyForWork, readyForWork } from '../../core/tasks/views/ready.js';
@@ -278,8 +279,8 @@ export class Client {
     return submitOne(this.#scope, capability, input, options);
   }
 
-  /** Submits a run atomically. `spec` is described by schemas/run.json. */
-  async run(spec: RunSpec): Promise<RunHandle> {
+  /** Submits a run atomically. Its tasks take the options of submit(). */
+  async run(spec: RunOptions): Promise<RunHandle> {
     return submitRun(this.#scope, spec);
   }
 
@@ -368,9 +369,10 @@ export class Client {
 
   /**
    * Changes the priority of a task that has not started or is between attempts. Its later attempts and new descendants
-   * have that priority too. Resolves to the previous one. Rejects with PRIORITY_FIXED if it is running or has ended.
+   * have that priority too. For a run, changes all such tasks, and those that are added later. Resolves to the previous
+   * priority. Rejects with PRIORITY_FIXED if the task is running, or the task or run has ended.
    */
-  async setPriority(task: TaskHandle | string, priority: PriorityInput): Promise<Priority> {
+  async setPriority(task: TaskHandle | RunHandle | string, priority: PriorityInput): Promise<Priority> {
     return setPriority(this.#scope, task, priority);
   }
 

@@ -24,11 +24,17 @@ export async function cancelTask(scope: Scope, task: TaskHandle | string, option
   return scope.withTask(String(task), (id) => scope.sent(taskCommands.cancel(id, { by: scope.identity })));
 }
 
-export function setPriority(scope: Scope, task: TaskHandle | string, priority: PriorityInput): Promise<Priority> {
+export function setPriority(
+  scope: Scope,
+  task: TaskHandle | RunHandle | string,
+  priority: PriorityInput,
+): Promise<Priority> {
   requireTrusted(scope.caller.mark, 'setPriority');
   const { taskCommands } = scope.instance;
   const wanted = toPriority(validate(priorityInput, priority, 'The priority'));
-  return scope.withTask(String(task), (id) => scope.sent(taskCommands.setPriority(id, wanted, scope.identity)));
+  return scope.withTask(typeof task === 'string' ? task : task.id, (id) =>
+    scope.sent(taskCommands.setPriority(id, wanted, scope.identity)),
+  );
 }
 
 export async function cancelRun(scope: Scope, run: RunHandle | string): Promise<number> {

@@ -7,8 +7,15 @@ import { originOfParent } from '../../core/queue/submit/parent.js';
 import { validateRunSpec } from '../../core/queue/submit/prepare.js';
 import { carriedBy } from '../../core/queue/task/origin.js';
 import { submitSpan, submittedRun } from '../../core/spans.js';
-import { type RunHandle, type SubmitOptions, submitTask, TaskHandle, toSpec } from '../../core/tasks/client.js';
-import type { RunSpec } from '../../core/tasks/contract.js';
+import {
+  type RunHandle,
+  type RunOptions,
+  type SubmitOptions,
+  submitTask,
+  TaskHandle,
+  toSpec,
+} from '../../core/tasks/client.js';
+import { runFields } from '../../core/tasks/option-fields.js';
 import { withOutputTypes } from '../../core/tasks/read-result.js';
 import { sourceIdOfKey } from '../../core/tasks/source-id.js';
 import { checkInput } from '../../core/tasks/typed.js';
@@ -72,8 +79,9 @@ export async function submitOne(
   return withOutputTypes(new TaskHandle(id, deduplicated), named);
 }
 
-export async function submitRun(scope: Scope, spec: RunSpec): Promise<RunHandle> {
+export async function submitRun(scope: Scope, given: RunOptions): Promise<RunHandle> {
   scope.checkOpen();
+  const spec = runFields(given);
   checkJson(spec, 'The run');
   const checked = validateRunSpec(spec);
   const onStored = currentWork()?.submitting?.();
@@ -100,10 +108,11 @@ export async function submitRun(scope: Scope, spec: RunSpec): Promise<RunHandle>
   };
   return submitSpan(about, ports.random, async (traceparent, traceExtras) => {
     const from = { ...origin, traceparent, traceExtras, ...carriedBy(origin, carried) };
-    const { run, tasks } = await scope.sent(taskCommands.submissions.submitRun(checked, from));
+    const { run, tasks, deduplicated } = await scope.sent(taskCommands.submissions.submitRun(checked, from));
     onStored?.([run, ...tasks]);
-    scope.caller.recordStarted(tasks);
     submittedRun(run);
+    if (deduplicated) return { id: run, tasks, deduplicated };
+    scope.caller.recordStarted(tasks);
     for (const [i, task] of tasks.entries()) scope.instance.offerWatch?.submitted(checked.tasks[i]!.capability, task);
     return { id: run, tasks };
   });

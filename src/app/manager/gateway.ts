@@ -22,17 +22,23 @@ import { enlist, refusalTime, runEntry, waitlistFor } from '../../core/policies/
 import { hasNoRoom, isWorthRetrying } from '../../core/queue/attempt/store-message.js';
 import { publishedIn } from '../../core/queue/dead-letters/letter.js';
 import { deadLetterMalformed } from '../../core/queue/dead-letters/message.js';
+import { OutOfTurn } from '../../core/queue/deliver/arrival-order.js';
 import { copyOf } from '../../core/queue/deliver/copy.js';
 import { type ParkedDeps, ParkedTasks } from '../../core/queue/deliver/parked-tasks.js';
 import { decodeRun } from '../../core/queue/deliver/read-message.js';
-import { BacklogFull } from '../../core/queue/task/errors.js';
 import { areAllLazy } from '../../core/registry/contract.js';
 import { AgentNotFound } from '../../core/registry/errors.js';
 import type { ReportResponse, StartRequest } from '../../core/tasks/bus-only/contract.js';
 import { Reports, type ReportsDeps, refused } from '../../core/tasks/bus-only/reports.js';
 import type { RunSpec } from '../../core/tasks/contract.js';
 import type { SettleForDeps } from '../../core/tasks/on-behalf/settle.js';
-import { respond, submitPublishedRun } from '../../core/tasks/submit/published-run.js';
+import {
+  respond,
+  respondAccepted,
+  respondToRun,
+  submitInOrder,
+  submitPublishedRun,
+} from '../../core/tasks/submit/published-run.js';
 import type { Instance } from '../instance.js';
 import type { HeldMessages } from './held-messages.js';
 import { answerStart } from './on-behalf/start.js';
@@ -52,7 +58,7 @@ function refuseIfFatal(message: IncomingMessage): void {
     );
 }
 
-function readRun(message: IncomingMessage): RunSpec {
+export function readRun(message: IncomingMessage): RunSpec {
   refuseIfFatal(message);
   return decodeRun(message);
 }
@@ -188,18 +194,25 @@ class Gateway implements Service {
     const isOrdered = orderKeysOf(run).length > 0;
     try {
       const spec = run ?? readRun(message);
-      await submitPublishedRun(this.#instance, spec, message).catch((error) => {
-        if (!isOrdered || errorRecord(error).code !== BacklogFull.code) throw error;
-        // On a waitlist, it would lose its position. The first attempt has shown that Redis has room.
-        return submitPublishedRun(this.#instance, spec, message, { isUncapped: true });
-      });
+      // Only the manager that reads the ingest queue stores a run that replaces another.
+      const isEarly = spec.unique?.replace === true;
+      const submit = () =>
+        isOrdered || isEarly
+          ? submitInOrder(this.#instance, spec, message, isEarly)
+          : submitPublishedRun(this.#instance, spec, message);
+      respondAccepted(
+        this.#instance,
+        message,
+        await (isEarly ? this.#instance.arrivalOrder.awaitManager(submit) : submit()),
+      );
     } catch (error) {
+      if (error instanceof OutOfTurn) return this.#defer(delivery);
       // The children of accepted tasks may be behind this run.
-      if (hasNoRoom(error) && run !== undefined && !isOrdered) {
+      if (hasNoRoom(error) && run !== undefined && !isOrdered && run.unique?.replace !== true) {
         if (await this.#waitlist(run, message, error)) return;
         return this.#defer(delivery);
       }
-      if ((error as Partial<MusterError>).retryable !== true) this.#reply(delivery, refused(error));
+      if ((error as Partial<MusterError>).retryable !== true) respondToRun(this.#instance, message, refused(error));
       throw error;
     }
   }
@@ -228,7 +241,7 @@ class Gateway implements Service {
       await bus.publish(copyOf(delivery, exchangeName(prefix, 'submit'), delivery.message.routingKey));
   }
 
-  #reply({ message }: Delivery, body: object, type?: string): void {
+  #reply({ message }: Delivery, body: object, type: string): void {
     respond(this.#instance, message, body, type);
   }
 

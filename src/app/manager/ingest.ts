@@ -1,6 +1,7 @@
 // Another program can publish a task straight to its capability's queue, where Redis does not know it: nobody could see
 // or cancel it until an agent took it. The broker therefore sends a copy to the ingest queue, from which a manager
 // stores the task, unless an agent has done so first (docs/internals/adr/0022).
+// Published runs are copied too, and this manager stores those that replace another.
 //
 // Invariant: a copy is acknowledged only once its task is stored, waitlisted or refused. The agent that takes the
 // original dead-letters a refused task, unless only this manager can see the refusal.
@@ -15,7 +16,7 @@ import type { Delivery, IncomingMessage, Subscription } from '../../base/bus/por
 import { isRanked, rankRefusal, withoutRank } from '../../base/bus/rank.js';
 import { INGEST_PREFETCH, refusedTopology } from '../../base/bus/topology.js';
 import { TopologyMissing } from '../../base/errors/errors.js';
-import { errorMessage } from '../../base/errors/record.js';
+import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { enlist, refusalTime, taskEntry, waitlistFor } from '../../core/policies/backlog/waitlist/entry.js';
 import { ticketOf } from '../../core/policies/backlog/waitlist/store.js';
 import { toClaim } from '../../core/queue/attempt/claim.js';
@@ -27,8 +28,11 @@ import { HEAD_START_MS, NEVER, OutOfTurn, orderedBy, turnsOf } from '../../core/
 import { decodeTask } from '../../core/queue/deliver/read-message.js';
 import type { Turn } from '../../core/queue/submit/store.js';
 import { BATCH } from '../../core/queue/task/connection.js';
+import type { RunSpec } from '../../core/tasks/contract.js';
+import { submitInOrder } from '../../core/tasks/submit/published-run.js';
 import { isQueueHandled } from '../../core/tasks/unstored.js';
 import type { Instance } from '../instance.js';
+import { readRun } from './gateway.js';
 import { HeadStart } from './head-start.js';
 import type { HeldMessages } from './held-messages.js';
 import { needlessCopies } from './needless-copies.js';
@@ -41,6 +45,16 @@ const DRAINING_MS = 250;
 interface Copy {
   readonly task: TaskToClaim;
   readonly delivery: Delivery;
+}
+
+function replacingRun(message: IncomingMessage): RunSpec | undefined {
+  try {
+    const run = readRun(message);
+    return run.unique?.replace === true ? run : undefined;
+  } catch {
+    // The manager that takes the original finds the same error, and reports it.
+    return undefined;
+  }
 }
 
 export const ingest = (instance: Instance, held: HeldMessages): Service => new Ingest(instance, held);
@@ -128,6 +142,8 @@ class Ingest implements Service {
       return void delivery.ack();
     }
     await messageMemory(this.#instance.ports.bus).run('ingest', delivery.message, async () => {
+      if (delivery.message.exchange === exchangeName(this.#instance.config.MUSTER_PREFIX, 'submit'))
+        return this.#takeRun(delivery);
       const task = this.#decode(delivery.message);
       if (task === undefined) return void delivery.ack();
       const copy = { task, delivery };
@@ -135,6 +151,25 @@ class Ingest implements Service {
       // The agent that takes such a task waits for this manager.
       this.#headStart.suspend();
       return this.#storeInOrder(copy);
+    });
+  }
+
+  /** The manager that takes the original waits for this, and reports the result. Never rejects. */
+  async #takeRun(delivery: Delivery): Promise<void> {
+    const { ports, emitter } = this.#instance;
+    const run = replacingRun(delivery.message);
+    if (run === undefined) return void delivery.ack();
+    this.#headStart.suspend();
+    await this.#turns.run([`run ${run.unique!.key}`], async () => {
+      while (!delivery.lost && !this.#stopped) {
+        try {
+          await submitInOrder(this.#instance, run, delivery.message);
+          return void delivery.ack();
+        } catch (error) {
+          if (propertyOf(error, 'retryable') === false) return void delivery.ack();
+          await reportAndWait(ports.clock, emitter, 'ingest', error);
+        }
+      }
     });
   }
 
@@ -187,8 +222,9 @@ class Ingest implements Service {
 
   async #store({ task, delivery: { message } }: Copy, turn: Turn | undefined): Promise<void> {
     const { order_key, unique } = task.message;
-    if (isRanked(message) && (order_key ?? unique?.debounce_ms) !== undefined)
-      throw rankRefusal('The task message', order_key === undefined ? 'its debouncing' : 'its order key');
+    const byUnique = unique?.replace === true ? 'its unique key' : unique?.debounce_ms && 'its debouncing';
+    const ordered = order_key === undefined ? byUnique : 'its order key';
+    if (isRanked(message) && ordered) throw rankRefusal('The task message', ordered);
     const ready = (await storeCopy(this.#instance, task, message, turn))?.ready;
     if (ready !== undefined && ready.hasMessage !== true) this.#instance.dispatcher.dispatch([ready]);
   }

@@ -157,6 +157,8 @@ export function baseTopology(prefix: string): Topology {
       // Instances bind to the topic exchange behind the fanout, because a binding to a fanout receives every message
       // regardless of its key.
       { exchange: exchange('broadcast'), to: exchange('request'), routingKey: '' },
+      // Managers share the queue of runs, so only these copies show the order of the runs that replace each other.
+      { exchange: exchange('submit'), to: exchange('ingest'), routingKey: '#' },
       // A team's own binding on the task exchange would keep a task without a queue from the alternate exchange. So each
       // task also passes an exchange that has only Muster's bindings, and the same alternate exchange.
       ...CLASSES.map((priority) => ({

@@ -34,7 +34,7 @@ export const RUN_TASK_ALTERNATIVES: Alternatives = {
   ...COMMON,
   id: "use 'key', which follows the run's id in the id of the task",
   dependencies: "use 'after'",
-  unique: "use the run's 'idempotency_key', or submit the task alone",
+  unique: ON_RUN,
   idempotency_key: ON_RUN,
   parent: ON_RUN,
   labels: ON_RUN,

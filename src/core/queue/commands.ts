@@ -6,6 +6,7 @@ import { errorRecord } from '../../base/errors/record.js';
 import type { TaskMessage, TaskReason } from '../tasks/contract.js';
 import type { Redrive, RedriveAnswer } from './dead-letters/task-store.js';
 import type { QueueCommandsDeps } from './deps.js';
+import { Replacements } from './graph/cancellation/replacement.js';
 import { BY_DEADLINE } from './graph/cancellation/rules.js';
 import type { AsSelected, CancelOptions, Marked } from './graph/cancellation/store.js';
 import { type Cancelled, TreeCanceller } from './graph/cancellation/sweep.js';
@@ -31,6 +32,7 @@ export class QueueCommands {
   readonly #deps: QueueCommandsDeps;
   readonly submissions: Submissions;
   readonly trees: TreeCanceller;
+  readonly replacements: Replacements;
 
   constructor(deps: QueueCommandsDeps) {
     this.#deps = deps;
@@ -42,6 +44,12 @@ export class QueueCommands {
       backup,
       findUndoable: (workflow, ids) => deps.history.findUndoable(workflow, ids),
       end: async (id, reason, note, by) => (await this.#end(id, { reason, note, by })).cancelled,
+    });
+    this.replacements = new Replacements({
+      tasks,
+      emitter,
+      trees: this.trees,
+      release: (ready) => this.release(ready),
     });
   }
 

@@ -15,7 +15,9 @@ import { MAX_PER_ORDER_KEY } from '../queue/submit/rules/order.js';
 import { isForeign, type Owned, requireOwn, storedName } from '../queue/submit/tenant-names.js';
 import { OrderKeyFull } from '../queue/task/errors.js';
 import type { Origin } from '../queue/task/origin.js';
+import type { SubmitOptions } from '../tasks/client.js';
 import { TaskHandle } from '../tasks/client.js';
+import { withFields } from '../tasks/option-fields.js';
 import type { Schedule, ScheduleSpec } from './contract.js';
 import { ScheduleExists, ScheduleNotFound } from './errors.js';
 import {
@@ -30,6 +32,28 @@ import { momentAfter, momentsAfter } from './recurrence.js';
 import type { StoredSchedule } from './redis-store.js';
 import { countBetween, holdingStep, recurrenceOf } from './rules.js';
 import { announceFired } from './scheduler.js';
+
+/** The options of submit() that the task of a schedule cannot have, since they concern one submission. */
+type OfOneTask =
+  | 'after'
+  | 'dependencies'
+  | 'onFailure'
+  | 'key'
+  | 'parent'
+  | 'step'
+  | 'detached'
+  | 'unique'
+  | 'idempotencyKey'
+  | 'notBefore'
+  | 'delayMs'
+  | 'deadlineAt'
+  | 'deadlineMs';
+
+/** The argument of schedules.add(). */
+export interface ScheduleOptions extends Omit<ScheduleSpec, 'task'> {
+  /** The task to submit at each occurrence: its `capability` and `parameters`, and the options of submit(). */
+  readonly task: Omit<SubmitOptions, OfOneTask> & Omit<ScheduleSpec['task'], keyof SubmitOptions>;
+}
 
 /** Recurring tasks, as `client.schedules`. See docs/guides/scheduling.md. */
 export class Schedules {
@@ -52,14 +76,15 @@ export class Schedules {
    * occurrence if the interval or cron expression is unchanged, so a program can add its schedules at every start. Its
    * tasks belong to the tenant of the handler that adds it, unless they name one.
    */
-  async add(spec: ScheduleSpec, options: { readonly replace?: boolean } = {}): Promise<Schedule> {
+  async add(given: ScheduleOptions, options: { readonly replace?: boolean } = {}): Promise<Schedule> {
     checkOptions('schedules.add', options, { replace: true });
     const { schedules } = this.#instance.ports;
+    const spec = (given?.task ? { ...given, task: withFields('The schedule', given.task) } : given) as ScheduleSpec;
     checkJson(spec, 'The schedule');
     const tenant = spec?.task?.tenant ?? this.#caller.tenant;
     const owned = tenant === undefined ? spec : { ...spec, task: { ...spec.task, tenant } };
-    const given = validateSchedule(owned, await schedules.now(), this.#limits);
-    const checked = { ...given, spec: { ...given.spec, name: await this.#storedName(given.spec.name) } };
+    const valid = validateSchedule(owned, await schedules.now(), this.#limits);
+    const checked = { ...valid, spec: { ...valid.spec, name: await this.#storedName(valid.spec.name) } };
     const { name, task } = checked.spec;
     const replace = options.replace === true;
     const before = replace ? await schedules.find(name) : undefined;

@@ -24,9 +24,11 @@ import {
   type FailureRule,
   type Labels,
   type RootFields,
+  type RunSpec,
   type SingleTaskSpec,
   singleTaskSpec,
   type TaskMessage,
+  type TaskSpec,
   taskMessage,
   type Uniqueness,
 } from './contract.js';
@@ -129,8 +131,9 @@ export interface SubmitOptions {
   /**
    * While a task of the same capability holds this key, a submission returns that task with `deduplicated` set. By
    * default a task holds its key until it finishes; with `for`, until it starts or for a number of seconds after
-   * submission. With `debounceMs`, a submission also replaces the task's input and postpones its start. Not allowed for
-   * tasks in a run.
+   * submission. With `debounceMs`, a submission also replaces the task's input and postpones its start. With `replace`,
+   * it cancels that task with its descendants instead, and starts once their code has returned. Not allowed for tasks
+   * in a run.
    */
   readonly unique?: Uniqueness | DebounceOptions;
   /**
@@ -179,7 +182,29 @@ export interface RefuseOptions {
   readonly byLabel?: string | undefined;
 }
 
+/** The options of submit() that apply to a whole run or tree. */
+type OfRun = 'idempotencyKey' | 'parent' | 'labels' | 'budget' | 'onBudgetSpent';
+
+/** The options of submit() that a task of a run can have. */
+type RunTaskOptions = Omit<SubmitOptions, OfRun | 'after' | 'dependencies' | 'unique'>;
+
+/** A task of a run: its `capability` and `parameters`, and the options of submit(). */
+export interface RunTask extends RunTaskOptions, Omit<TaskSpec, keyof SubmitOptions> {
+  /** The keys of the tasks that must finish first, each optionally with its own failure rule. */
+  readonly after?: readonly (string | { task: string; onFailure?: FailureRule; on_failure?: FailureRule })[];
+}
+
+/** The argument of client.run(). The fields of schemas/run.json are accepted too. */
+export interface RunOptions
+  extends Pick<SubmitOptions, OfRun | 'onFailure' | 'deadlineAt' | 'deadlineMs'>,
+    Omit<RunSpec, OfRun | 'tasks'> {
+  /** Its tasks. See docs/guides/runs.md. */
+  readonly tasks: readonly RunTask[];
+}
+
 export interface RunHandle {
+  /** Set if nothing was stored, because this existing run holds the same `unique` key. */
+  readonly deduplicated?: true;
   /** The id of the run. */
   readonly id: string;
   /** The ids of its tasks, in order of submission. */

@@ -1,6 +1,7 @@
 // The kernel's commands, and those with which operators and approvers change a waiting task.
 
-import { PRIORITIES, type Priority, toClass } from '../../base/priority.js';
+import { inBatches } from '../../base/in-batches.js';
+import { PRIORITIES, type Priority, toClass, toPriority } from '../../base/priority.js';
 import type { Journal } from '../journal/store.js';
 import type { BudgetStore } from '../policies/budgets/store.js';
 import type { ChargeStore } from '../policies/costs/postgres-store.js';
@@ -9,6 +10,10 @@ import type { QueueCommandsDeps } from '../queue/deps.js';
 import { PriorityFixed, TaskNotFound } from '../queue/task/errors.js';
 import type { TaskStore } from '../stores.js';
 import { TaskApprovals } from './approvals/approvals.js';
+import type { PriorityAnswer } from './control/store.js';
+
+/** The number of tasks of a run whose priority is changed concurrently. */
+const BATCH = 100;
 
 export interface TaskCommandsDeps extends QueueCommandsDeps {
   readonly tasks: TaskStore;
@@ -27,14 +32,27 @@ export class TaskCommands extends QueueCommands {
     this.approvals = new TaskApprovals(deps, this);
   }
 
-  /** Resolves to the previous priority. Rejects with TASK_NOT_FOUND or PRIORITY_FIXED. */
+  /** `id`: a task or a run. Resolves to the previous priority. Rejects with TASK_NOT_FOUND or PRIORITY_FIXED. */
   async setPriority(id: string, priority: Priority, by: string): Promise<Priority> {
-    const { tasks, backup, emitter } = this.#deps;
+    const { tasks, backup } = this.#deps;
     let answer = await tasks.setPriority(id, toClass(priority));
     if (answer.outcome === 'unknown' && (await backup?.recover(id)))
       answer = await tasks.setPriority(id, toClass(priority));
     if (answer.outcome === 'refused') throw PriorityFixed(id, answer.state);
     if (answer.outcome === 'unknown') throw TaskNotFound(id);
+    if (answer.outcome !== 'run') return this.#announce(id, answer, priority, by);
+    // A task that starts or ends in the meantime refuses the change.
+    let previous = answer.previous === undefined ? undefined : PRIORITIES[answer.previous];
+    for (const some of inBatches(await tasks.runTasks(id), BATCH)) {
+      const answers = await Promise.all(some.map((task) => tasks.setPriority(task, toClass(priority))));
+      const before = answers.map((one, i) => one.outcome === 'set' && this.#announce(some[i]!, one, priority, by));
+      previous ??= before.find((one) => one !== false);
+    }
+    return previous ?? toPriority(undefined);
+  }
+
+  #announce(id: string, answer: Extract<PriorityAnswer, { outcome: 'set' }>, priority: Priority, by: string): Priority {
+    const { emitter } = this.#deps;
     const { capability, ready } = answer;
     this.release(ready);
     const previous = PRIORITIES[answer.previous];

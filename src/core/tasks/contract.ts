@@ -90,6 +90,10 @@ const debounceMs = z.int().min(1).max(604_800_000);
 
 export const uniqueness = z.strictObject({
   key: z.string().min(1).max(256).meta({ description: 'Any string. Keys are scoped to the capability.' }),
+  replace: z.boolean().optional().meta({
+    description:
+      'If true, the submission cancels the holder of the key with its descendants, and starts once their code has returned.',
+  }),
   for: z
     .union([z.enum(['until_started', 'until_finished']), z.number().positive().max(604_800)])
     .optional()
@@ -109,7 +113,7 @@ export type Uniqueness = z.infer<typeof uniqueness>;
 const uniqueOf = <T extends z.ZodType>(schema: T) =>
   schema.optional().meta({
     description:
-      'While a task of this capability holds the key, submitting another with the same key stores nothing and returns that task.',
+      'While a task of this capability holds the key, submitting another with the same key stores nothing and returns that task, unless it has `replace`.',
   });
 
 const weightedLimit = z.strictObject({
@@ -254,10 +258,37 @@ export const singleTaskSpec = taskSpec.extend({
 });
 export type SingleTaskSpec = z.infer<typeof singleTaskSpec>;
 
+const runName = z
+  .string()
+  .min(1)
+  .max(200)
+  .refine((text) => !/[\p{Cc}\p{Surrogate}]/u.test(text), { error: 'it contains a control character' })
+  .meta({ description: 'The title of the run in the dashboard, the CLI and notifications. It need not be unique.' });
+
 /** A run: tasks and their dependencies. Submitted by SDK, CLI or HTTP, or published to `muster.submit`. */
 export const runSpec = z.strictObject({
   /** The id of the run. Default: a generated id. */
   id: runId.optional(),
+  name: runName.optional(),
+  priority: priorityInput
+    .optional()
+    .meta({ description: 'The priority of its tasks that state none, including those that are added later.' }),
+  deadline_at: timestamp
+    .optional()
+    .meta({ description: 'Its tasks become dead if they have not finished by this time.' }),
+  deadline_ms: relativeMs
+    .optional()
+    .meta({ description: 'Instead of `deadline_at`: the time from its first submission to the deadline.' }),
+  unique: z
+    .strictObject({
+      key: uniqueness.shape.key.meta({ description: 'Any string. All runs of a tenant share the keys.' }),
+      replace: uniqueness.shape.replace,
+    })
+    .optional()
+    .meta({
+      description:
+        'While an unfinished run holds the key, submitting another stores nothing and returns that run, unless it has `replace`.',
+    }),
   /** Submitting the same run again with this key returns the original run. */
   idempotency_key: z.string().min(1).max(256).optional(),
   parent: parentTask,
@@ -315,6 +346,10 @@ export const taskMessage = z.looseObject({
   }),
   labels: labels.optional().meta({ description: 'The labels of the task, including inherited ones.' }),
   budgeted: z.boolean().optional().meta({ description: 'True if the root of the task has a budget.' }),
+  replaceable: z
+    .literal(true)
+    .optional()
+    .meta({ description: 'Set by Muster if the task, its run or a task above it has `unique.replace`.' }),
   results_of: z
     .array(z.looseObject({ key: z.string(), task: taskId }))
     .optional()
@@ -350,6 +385,7 @@ export const TASK_REASONS = [
   'cancelled_by_request',
   'tree_cancelled',
   'refused',
+  'replaced',
 ] as const;
 export const taskReason = z.enum(TASK_REASONS);
 export type TaskReason = z.infer<typeof taskReason>;
@@ -460,7 +496,7 @@ export const task = z.strictObject({
   agent: z.string().optional().meta({ description: 'The instance that runs the task, or ran it last.' }),
   waiting_for: z.array(z.string()).meta({
     description:
-      'What a blocked or suspended task waits for, at most 100. Blocked: keys of tasks of its run, #approval and #order. Suspended: ids of tasks, #run:<id> and #approval:<key>.',
+      'What a blocked or suspended task waits for, at most 100. Blocked: keys of tasks of its run, #approval, #order and #replaced. Suspended: ids of tasks, #run:<id> and #approval:<key>.',
   }),
   /** Its dependencies, each with its failure rule. */
   after: z.array(z.strictObject({ task: z.string(), on_failure: failureRule })),
@@ -524,6 +560,14 @@ export type TaskOutcome = z.infer<typeof taskOutcome>;
 export const run = z.strictObject({
   /** The id of the run. */
   id: runId,
+  /** The name that it was submitted with. */
+  name: z.string().optional(),
+  /** The priority of its tasks that state none. */
+  priority: z.enum(PRIORITIES).optional(),
+  /** The time by which its tasks must finish. */
+  deadline_at: z.string().optional(),
+  replaceable: z.literal(true).optional().meta({ description: 'Set if it was submitted with `unique.replace`.' }),
+  replaced_by: runId.optional().meta({ description: 'The newer run with its unique key that has replaced it.' }),
   /** 'open' means that it is still being submitted. */
   status: z.enum(['open', 'running', 'completed', 'failed']),
   /** The number of its tasks. */

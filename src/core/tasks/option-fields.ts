@@ -1,9 +1,11 @@
-// Converts the options of submit() to the fields of a submission. The SDK and `muster/client` both use it, so it may load
-// neither zod nor a module of Node.
+// Converts the options of submit() to the fields of a submission, also for runs and schedules. The SDK and `muster/client`
+// both use it, so it may load neither zod nor a module of Node.
 
 import { InvalidInput } from '../../base/errors/call-errors.js';
+import { isRecord } from '../../base/is-record.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
-import type { DebounceOptions, SubmitOptions } from './client.js';
+import type { DebounceOptions, RunOptions, RunTask, SubmitOptions } from './client.js';
+import type { RunSpec } from './contract.js';
 
 export const SUBMIT_OPTIONS: NamesOf<SubmitOptions> = {
   priority: true,
@@ -80,6 +82,45 @@ export function toFields(capability: string, input: unknown, options: SubmitOpti
     deadline_ms: options.deadlineMs,
     constraints: Object.keys(constraints).length === 0 ? undefined : constraints,
   };
+}
+
+/** The options that are named like their field, or that have none. */
+const UNCONVERTED = new Set([...Object.keys(toFields('', {}, {})), 'after', 'dependencies', 'parent']);
+
+/**
+ * Converts the options of submit() that a run, one of its tasks, or the task of a schedule has among its fields. The
+ * schema then rejects whatever does not apply there. Throws INVALID_INPUT if an option is also given as a field.
+ */
+export function withFields<Given>(what: string, given: Given): Given {
+  if (!isRecord(given)) return given;
+  const isOption = ([name]: [string, unknown]): boolean =>
+    Object.hasOwn(SUBMIT_OPTIONS, name) && !UNCONVERTED.has(name);
+  const entries = Object.entries(given);
+  if (!entries.some(isOption)) return given;
+  const options: SubmitOptions = Object.fromEntries(entries.filter(isOption));
+  const fields = Object.fromEntries(entries.filter((entry) => !isOption(entry)));
+  const { capability: _, parameters: __, constraints, ...converted } = toFields('', {}, options);
+  const merged = (known: Record<string, unknown>, more: object): Record<string, unknown> => {
+    const added = Object.entries(more).filter(([, value]) => value !== undefined);
+    const twice = added.find(([name]) => known[name] !== undefined);
+    if (twice !== undefined)
+      throw InvalidInput(what, `'${twice[0]}' is also set by an option of submit(); use only that`);
+    return { ...known, ...Object.fromEntries(added) };
+  };
+  if (constraints !== undefined) fields.constraints = merged(Object(fields.constraints), constraints as object);
+  return merged(fields, { ...converted, idempotency_key: options.idempotencyKey }) as Given;
+}
+
+/** The fields for `runSpec`, whose values are not yet validated. */
+export function runFields(run: RunOptions): RunSpec {
+  const fields = withFields('The run', run);
+  if (!Array.isArray(fields?.tasks)) return fields as RunSpec;
+  const tasks = fields.tasks.map((given: RunTask) => {
+    const task = withFields('A task of the run', given);
+    if (!Array.isArray(task?.after) || !task.after.some(isRecord)) return task;
+    return { ...task, after: task.after.map((edge: unknown) => withFields('A dependency', edge)) };
+  });
+  return { ...fields, tasks } as RunSpec;
 }
 
 /** Renames the debounce options to their wire fields. The schema rejects anything else that is invalid. */

@@ -15,10 +15,10 @@ import type { Cancelled } from '../../core/queue/graph/cancellation/sweep.js';
 import { WaitTimeout } from '../../core/queue/waits/errors.js';
 import type { RunOutcome } from '../../core/queue/waits/store.js';
 import type { CapabilityContract } from '../../core/tasks/capability-contract.js';
-import type { ApproveOptions, RefuseOptions, RunHandle, SubmitOptions } from '../../core/tasks/client.js';
-import type { Run, RunSpec, Task, TaskOutcome } from '../../core/tasks/contract.js';
+import type { ApproveOptions, RefuseOptions, RunHandle, RunOptions, SubmitOptions } from '../../core/tasks/client.js';
+import type { Run, Task, TaskOutcome } from '../../core/tasks/contract.js';
 import { TaskHandle } from '../../core/tasks/handle.js';
-import { toFields } from '../../core/tasks/option-fields.js';
+import { runFields, toFields } from '../../core/tasks/option-fields.js';
 import { failureOfOutcome, outcomeOf, withOutputTypes } from '../../core/tasks/read-result.js';
 import type { StreamTokenOptions } from '../../integrations/ai/web/contract.js';
 import type { WaitingApproval } from '../../modules/views/tasks/contract.js';
@@ -119,7 +119,8 @@ export class HttpClient {
   }
 
   /** Submits a run atomically. */
-  run(spec: RunSpec): Promise<RunHandle> {
+  async run(options: RunOptions): Promise<RunHandle> {
+    const spec = runFields(options);
     const hasName = (spec.id ?? spec.idempotency_key) !== undefined;
     const idempotencyKey = hasName ? undefined : crypto.randomUUID();
     return this.#api.call({ path: '/runs', body: spec, idempotencyKey, isRepeatable: true });
@@ -239,8 +240,8 @@ export class HttpClient {
     return this.#change('runs', run, '/cancel', {}, 'cancelled');
   }
 
-  /** Changes the priority of a task that has not started or is between attempts. Resolves to the previous one. */
-  setPriority(task: TaskHandle | string, priority: PriorityInput): Promise<Priority> {
+  /** Changes the priority of a task that has not started or is between attempts, or of a run. Resolves to the previous one. */
+  setPriority(task: TaskHandle | RunHandle | string, priority: PriorityInput): Promise<Priority> {
     return this.#change('tasks', task, '/priority', { priority }, 'previous');
   }
 

@@ -75,6 +75,7 @@ export const OUTCOME_MARKS = { approved: 'done', refused: 'no', rejected: 'no', 
 
 /** The icon and label for a task's state. */
 export function markOf(status: string, waitingFor: readonly string[] = []): readonly [Mark, string] {
+  if (waitingFor.includes('#replaced')) return ['wait', 'waiting for its predecessor'];
   if (waitingFor.includes('#order')) return ['wait', 'waiting for its turn'];
   if (waitingFor.some((each) => each.startsWith('#approval'))) return ['ask', 'awaiting approval'];
   if (waitingFor.some((each) => each.startsWith(`#event:${RESUMED}`))) return ['hold', 'paused'];

@@ -8,6 +8,7 @@ import { at, go } from './router.js';
 const EXAMPLE = (capability: string): string =>
   JSON.stringify(
     {
+      name: 'Two steps',
       labels: { team: 'web' },
       tasks: [
         { key: 'first', capability, parameters: {} },

@@ -21,7 +21,17 @@ import { listQuery } from './task-filters.js';
 import { pageOfTasks, placeInRun, placeOfRun, taskPage } from './tasks.js';
 
 const submission = takes('RunSubmission', runSpec);
-const submitted = gives('SubmittedRun', z.strictObject({ id: runId, tasks: z.array(taskId) }));
+const submitted = gives(
+  'SubmittedRun',
+  z.strictObject({
+    id: runId,
+    tasks: z.array(taskId),
+    deduplicated: z
+      .literal(true)
+      .optional()
+      .meta({ description: 'Set if nothing was stored, because the run with this `id` holds the same unique key.' }),
+  }),
+);
 const storedRun = gives('Run', run);
 const cancelled = gives(
   'CancelledRun',
@@ -78,8 +88,7 @@ const submitRun = operation({
         'The run',
         "id: 'key-' and 40 digits is reserved for runs with an idempotency key; choose another id",
       );
-    const { id, tasks } = await client.run(key === undefined ? spec : { ...spec, idempotency_key: key });
-    return { id, tasks };
+    return client.run(key === undefined ? spec : { ...spec, idempotency_key: key });
   },
 });
 

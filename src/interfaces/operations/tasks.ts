@@ -15,6 +15,7 @@ import { HTTP_ALTERNATIVES } from '../../base/wire/task-alternatives.js';
 import { logsOfFailure } from '../../core/data/output/logs/read.js';
 import { VALUE_ERRORS } from '../../core/data/values/errors.js';
 import { ownCost } from '../../core/policies/costs/read.js';
+import { requireOwnWork } from '../../core/policies/untrusted/operator-actions.js';
 import { ownersOfParent } from '../../core/queue/submit/parent.js';
 import { TaskNotFound } from '../../core/queue/task/errors.js';
 import { readLabels } from '../../core/queue/task/labels.js';
@@ -295,15 +296,19 @@ export const cancelTask = operation({
   scope: OF_DESCENDANTS,
   summary: 'Cancel a task and its descendants',
   description:
-    'The task may have finished. Queued descendants never start, running ones are aborted, and new ones are refused. Detached tasks and compensation continue. Dependents follow their failure rules.',
+    'The task may have finished. Queued descendants never start, running ones are aborted, and new ones are refused. Detached tasks and compensation continue. Dependents follow their failure rules. The id of a run cancels all its tasks, which count as descendants.',
   params,
   output: cancelled,
   answer: 'Whether the task was cancelled, its state, and the number of cancelled descendants.',
   errors: ['TASK_NOT_FOUND'],
   changes: ({ task_id: id }) => changed('task.cancel', id),
   async run({ client }, { task_id: id }) {
-    if (await isRun(client, id)) throw InvalidInput('The id', `'${id}' is a run of several tasks; cancel it as a run`);
-    return { id, ...(await client.cancel(id)) };
+    if (!(await isRun(client, id))) return { id, ...(await client.cancel(id)) };
+    const { ports, taskCommands } = client.instance;
+    await requireOwnWork(ports.tasks, client.callerContext, { run: id });
+    const { cancelled: tasks, descendants } = await taskCommands.trees.cancelRun(id, client.identity);
+    const state = (await ports.tasks.findRun(id))?.status === 'completed' ? 'completed' : 'cancelled';
+    return { id, cancelled: tasks > 0, state, descendants: tasks + descendants };
   },
 });
 
@@ -320,9 +325,9 @@ export const setTaskPriority = operation({
   command: 'task priority',
   role: 'operator',
   scope: OF_TASK,
-  summary: 'Change the priority of a waiting task',
+  summary: 'Change the priority of a waiting task, or of a run',
   description:
-    'The task has not started, or is between attempts. Its later attempts and new descendants have the new priority.',
+    'The task has not started, or is between attempts. Its later attempts and new descendants have the new priority. The id of a run changes all such tasks of the run, and those that are added later.',
   params,
   input: z.strictObject({ priority: priorityInput }),
   output: gives(
@@ -335,13 +340,11 @@ export const setTaskPriority = operation({
     action: 'task.priority',
     object: id,
     async state({ tasks }) {
-      const found = await tasks.find(id);
+      const found = (await tasks.find(id)) ?? (await tasks.findRun(id));
       return found && { priority: found.priority };
     },
   }),
   async run({ client }, { task_id: id, priority }) {
-    if (await isRun(client, id))
-      throw InvalidInput('The id', `'${id}' is a run of several tasks; name one of its tasks`);
     return { id, priority: toPriority(priority), previous: await client.setPriority(id, priority) };
   },
 });

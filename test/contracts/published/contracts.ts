@@ -4,7 +4,7 @@
 import { z } from 'zod';
 import { requestEvent, responseEvent } from '../../../src/core/messaging/requests/contract.js';
 import { limit } from '../../../src/core/policies/limits/contract.js';
-import { taskReply } from '../../../src/core/queue/replies/contract.js';
+import { runReply, taskReply } from '../../../src/core/queue/replies/contract.js';
 import { agentCard, capabilityRecord } from '../../../src/core/registry/contract.js';
 import { scheduleSpec } from '../../../src/core/schedules/contract.js';
 import { report, reportResponse, runResponse, startRequest } from '../../../src/core/tasks/bus-only/contract.js';
@@ -87,6 +87,27 @@ export const CONTRACTS: Readonly<Record<string, Contract>> = {
     examples: [
       { id: 'order-17', status: 'completed', attempt: 1, agent: 'ann-k3j9x2', output: { text: 'HELLO' } },
       { id: 'order-18', status: 'refused', error: { code: 'INVALID_INPUT', message: "unknown field 'args'" } },
+    ],
+  },
+  'run-reply': {
+    title: 'Reply to a run',
+    description: 'The outcome or refusal of a run that was published with the header x-muster-reply.',
+    schema: runReply,
+    io: 'output',
+    examples: [
+      {
+        id: 'release-42',
+        name: 'Release 42',
+        status: 'completed',
+        total: 1,
+        done: 1,
+        failed: 0,
+        labels: {},
+        submitted_at: '2026-01-02T03:04:05.678Z',
+        finished_at: '2026-01-02T03:05:00.000Z',
+        tasks: [{ id: 'release-42.build', key: 'build', status: 'completed' }],
+      },
+      { id: 'release-43', status: 'refused', error: { code: 'CYCLIC_RUN', message: 'a -> b -> a' } },
     ],
   },
   'report-response': {

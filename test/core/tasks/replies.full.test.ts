@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { storeReader } from '../../../src/app/stores.js';
 import { delayQueues } from '../../../src/base/bus/names.js';
-import { taskReply } from '../../../src/core/queue/replies/contract.js';
+import { runReply, taskReply } from '../../../src/core/queue/replies/contract.js';
 import { type Client, capability } from '../../../src/index.js';
 import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
 import { FleetReader } from '../../../src/modules/views/overview/read.js';
@@ -30,6 +30,7 @@ const echo = capability('echo').handle((input, { id }) => {
 });
 const TASK = { capability: 'echo', parameters: { next_page_token: 'secret' }, retry: { max_attempts: 1 } };
 const LATER = { ...TASK, delay_ms: 3_600_000 };
+const TO_SUBMIT = { exchange: 'submit', key: 'run' };
 const UNAVAILABLE = { status: 'refused', error: { code: 'REPLY_UNAVAILABLE' } };
 
 let blobs: string;
@@ -239,9 +240,10 @@ describe('a refusal', () => {
     expect((await shop.reply('merged')).body).toMatchObject(UNAVAILABLE);
   });
 
-  it('is the reply to a run', async () => {
-    await shop.publish('run', { tasks: [TASK] }, { exchange: 'submit', key: 'run' });
-    expect((await shop.reply('run')).body).toMatchObject({ error: { message: expect.stringMatching(/single task/) } });
+  it('is the reply to a run with a cycle', async () => {
+    await shop.publish('cyclic', { tasks: [{ ...TASK, key: 'a', after: ['a'] }] }, TO_SUBMIT);
+    expect((await shop.reply('cyclic')).body).toMatchObject({ status: 'refused', error: { code: 'CYCLIC_RUN' } });
+    expect(shop.repliesTo('cyclic')).toHaveLength(1);
   });
 
   it('is followed by the outcome if the dead letter is corrected and replayed', async () => {
@@ -353,4 +355,50 @@ it('sends the reply of a task that ended without a manager, although another man
   await world.admin.manager(world.logins.as('manager'));
   expect((await shop.reply('crash')).body.status).toBe('cancelled');
   await eventually(outbox, (entries) => !entries.some((entry) => entry.startsWith('crash ')));
+});
+
+describe('a published run', () => {
+  const unique = { key: 'mobile', replace: true };
+  const night = (id: string, first: object) => ({
+    id,
+    name: 'Upgrade mobile',
+    unique,
+    tasks: [
+      { ...first, key: 'scan' },
+      { ...TASK, key: 'pr', after: ['scan'] },
+    ],
+  });
+
+  it('gets one reply when it ends or is replaced, with the state of each task', async () => {
+    await shop.publish('monday', night('monday', LATER), TO_SUBMIT);
+    await shop.publish('tuesday', night('tuesday', TASK), TO_SUBMIT);
+    const replaced = { status: 'cancelled', reason: 'replaced' };
+    expect(runReply.parse((await shop.reply('monday')).body)).toMatchObject({
+      status: 'failed',
+      replaced_by: 'tuesday',
+      tasks: [
+        { key: 'scan', ...replaced },
+        { key: 'pr', ...replaced },
+      ],
+    });
+    const { body, properties } = await shop.reply('tuesday');
+    expect(body).toMatchObject({ name: 'Upgrade mobile', tasks: [{ status: 'completed' }, { status: 'completed' }] });
+    expect(properties).toMatchObject({ type: 'run_reply', headers: { 'x-muster-status': 'completed' } });
+    expect([shop.repliesTo('monday').length, shop.repliesTo('tuesday').length]).toEqual([1, 1]);
+  });
+
+  it('gets another reply after a replay and for a repeat, but none goes to another login', async () => {
+    const run = { id: 'mended', tasks: [{ ...TASK, key: 'a' }] };
+    broken.add('mended.a');
+    await shop.publish('mended', run, TO_SUBMIT);
+    const failed = await shop.reply('mended', 'failed');
+    expect(failed.body).toMatchObject({ tasks: [{ status: 'dead', error: { message: 'it broke' } }] });
+    broken.clear();
+    await operator.deadLetters.replay({ ids: [(await letterOf('mended.a')).id] });
+    await shop.reply('mended', 'completed');
+    await shop.publish('mended', run, { ...TO_SUBMIT, correlationId: 'again' });
+    await shop.reply('again', 'completed');
+    await rival.publish('mended', run, TO_SUBMIT);
+    expect((await rival.reply('mended')).body).toMatchObject(UNAVAILABLE);
+  });
 });

@@ -17,7 +17,7 @@ from ._json import present
 from ._limits import Limits, SyncLimits
 from ._messaging import Messaging
 from ._operating import Operating
-from ._options import TaskOptions, task_body
+from ._options import TaskOptions, task_body, to_fields
 from ._redirect import ClientTransport
 from ._schedules import Schedules, SyncSchedules
 from ._schema import schema_of
@@ -140,8 +140,16 @@ class AsyncClient(Messaging, Operating):
     async def submit_run(
         self, /, tasks: Sequence[Mapping[str, Any]], *, idempotency_key: str | None = None, **fields: Any
     ) -> dict[str, str]:
-        """Submits tasks that depend on each other, in the form of `POST /api/v1/runs`. Returns their ids by key."""
-        created = await self._create("/api/v1/runs", {**fields, "tasks": list(tasks)}, idempotency_key)
+        """Submits tasks that depend on each other, and returns their ids by key.
+
+        A task has `capability`, `parameters`, `key`, `after`, `on_failure` and the options of submit(). The run accepts
+        `name`, `priority`, `deadline`, `unique`, `labels` and `budget`. If another run holds the unique key, the ids are
+        those of its tasks.
+        """
+        body = {**to_fields(fields), "tasks": [to_fields(task) for task in tasks]}
+        created = await self._create("/api/v1/runs", body, idempotency_key)
+        if created.get("deduplicated"):
+            return {id.partition(".")[2]: id for id in created["tasks"]}
         return {task.get("key", str(index)): created["tasks"][index] for index, task in enumerate(tasks)}
 
     async def start_workflow(
@@ -228,7 +236,7 @@ class AsyncClient(Messaging, Operating):
         return bool((await self._transport.call("POST", _task(task, "/cancel")))["cancelled"])
 
     async def set_priority(self, task: str, priority: str) -> str:
-        """Changes the priority of a task that has not started or is between attempts. Returns the previous one."""
+        """Changes the priority of a waiting task, or of a whole run. Returns the previous one."""
         return str((await self._call("POST", _task(task, "/priority"), {"priority": priority}))["previous"])
 
     async def approve(self, task: str, *, key: str | None = None, note: str | None = None, data: object = None) -> bool:

@@ -73,6 +73,7 @@ class Unique:
     """While a task of the capability holds `key`, a submission with the same key returns that task.
 
     With `debounce`, each submission replaces the input and defers the start, by at most `max_wait` in total.
+    With `replace`, a submission cancels that task with its descendants, and starts once their code has returned.
     """
 
     key: str
@@ -81,11 +82,12 @@ class Unique:
     """How long the task holds the key. By default, until it has finished."""
     debounce: Duration | None = None
     max_wait: Duration | None = None
+    replace: bool = False
 
     def to_json(self) -> dict[str, Any]:
         hold = seconds(self.hold) if isinstance(self.hold, timedelta) else self.hold
         delays = {"debounce_ms": optional_ms(self.debounce), "max_wait_ms": optional_ms(self.max_wait)}
-        return present(key=self.key, **{"for": hold}, **delays)
+        return present(key=self.key, **{"for": hold}, **delays, replace=self.replace or None)
 
 
 def optional_ms(duration: Duration | None) -> int | None:
@@ -149,21 +151,28 @@ def _warn_of_unit(unit: str) -> None:
 def task_body(capability: str, input: object, options: RecurringOptions, known: type = TaskOptions) -> dict[str, Any]:
     """Raises TypeError for an unknown option."""
     refuse_unknown(options, known.__annotations__)
-    body = present(capability=capability, parameters=input, **options)
-    for unit in options.get("budget") or ():
+    return to_fields(present(capability=capability, parameters=input, **options))
+
+
+def to_fields(given: Mapping[str, Any]) -> dict[str, Any]:
+    """Converts the options of a task or a run. Values that already have the form of the HTTP API are unchanged."""
+    body = present(**given)
+    for unit in body.get("budget") or ():
         if unit not in ("usd", "tokens"):
             _warn_of_unit(unit)
     if "timeout" in body:
         body["timeout"] = seconds(body["timeout"])
     if constraints := {name: body.pop(name) for name in ("timeout", "requires_approval", "risk") if name in body}:
-        body["constraints"] = constraints
-    if (unique := body.get("unique")) is not None:
+        body["constraints"] = {**body.get("constraints", {}), **constraints}
+    if isinstance(unique := body.get("unique"), str | Unique):
         body["unique"] = (Unique(unique) if isinstance(unique, str) else unique).to_json()
-    if "retry" in body:
+    if isinstance(body.get("retry"), Retry):
         body["retry"] = body["retry"].to_json()
     for option, time, duration in _TIMES:
         if isinstance(when := body.pop(option, None), datetime):
             body[time] = instant(when)
+        elif isinstance(when, str):
+            body[time] = when
         elif when is not None:
             body[duration] = max(0, milliseconds(when))
     return body

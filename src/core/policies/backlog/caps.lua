@@ -41,7 +41,7 @@ end
 
 -- `task` and `options`: as for the hook `refusal`.
 local function refusal_of_task(task, options)
-  local is_keyed = task.order_key or options.debounce
+  local is_keyed = task.order_key or options.debounce or task.replaces
   if options.is_uncapped or task.digest == FROM_MESSAGE and is_keyed then return nil end
   local is_new_message = task.fingerprint and not options.waitlisted_at
   return refusal_of(task.capability, task.tenant)

@@ -23,4 +23,5 @@ export const backlogPolicy: Policy = {
 
 /** No cap refuses such a task: see caps.ts. */
 const isUncapped = ({ message }: SubmitRequest, { orderKey, unique, waitlisted }: NewTask): boolean =>
-  waitlisted?.isUncapped === true || (message !== undefined && (orderKey ?? unique?.debounce) !== undefined);
+  waitlisted?.isUncapped === true ||
+  (message !== undefined && (orderKey ?? unique?.debounce ?? unique?.replaces) !== undefined);

@@ -20,10 +20,11 @@ local function is_stopping(id, order_key) return redis.call('ZSCORE', KEY.stoppi
 -- that the policy measures itself.
 -- @hook is_holding(id, task, until_over)
 
--- Call before end_task ends a running task. -> whether it keeps anything until `finish`
-local function begin(id, task)
+-- Call before end_task ends a running task. `is_awaited`: a replacement may wait for its handler.
+-- -> whether it keeps anything until `finish`
+local function begin(id, task, is_awaited)
   policies.grace(id, task, 'begun', GRACE_MS)
-  if not task.order_key and not policies.is_holding(id, task, true) then return false end
+  if not is_awaited and not task.order_key and not policies.is_holding(id, task, true) then return false end
   redis.call('ZADD', KEY.stopping, now + GRACE_MS, entry_of(id, task.order_key))
   if task.order_key then lazy.order.keep_turn(id, task.order_key) end
   return true

@@ -16,8 +16,9 @@ export async function endGraceOf(tasks: AttemptStore, task: Task, holder: string
 }
 
 /** Undefined if the task excludes no other task, so that its attempt can end immediately. */
-export function graceMsOf(grant: Pick<Grant, 'limits'>, { limits, locks, order_key }: TaskMessage): number | undefined {
-  return (grant.limits ?? limits ?? locks ?? order_key) === undefined ? undefined : GRACE_MS;
+export function graceMsOf(grant: Pick<Grant, 'limits'>, message: TaskMessage): number | undefined {
+  const { limits, locks, order_key, replaceable } = message;
+  return (grant.limits ?? limits ?? locks ?? order_key ?? replaceable) === undefined ? undefined : GRACE_MS;
 }
 
 /** Nothing can stop a handler that ignores its signal, so the message does not say that it has stopped. */

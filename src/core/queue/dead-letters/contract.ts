@@ -39,8 +39,11 @@ export type TreePosition = z.infer<typeof treePosition>;
 
 export const superseded = z
   .strictObject({
-    by: taskId.meta({ description: 'The task that no longer needs this work, or the turn of the conversation.' }),
-    cause: z.enum(['continued', 'failed', 'resubmits', 'cancelled', 'deleted', 'conversation']),
+    by: taskId.meta({
+      description:
+        'The task that no longer needs this work, the task or run that has replaced it, or the turn of the conversation.',
+    }),
+    cause: z.enum(['continued', 'failed', 'resubmits', 'cancelled', 'deleted', 'conversation', 'replaced']),
     why: z.string(),
   })
   .meta({ description: 'Set if the work is no longer wanted. A replay must then name the task, and needs `force`.' });

@@ -17,7 +17,7 @@
 --   {"retired", workflow}: that workflow has retried its step
 --   {"changed"}: a premise no longer holds
 --   {"fell"}: it ended because of a dependency, which must be redriven instead
---   {"deduplicated", id of the task that holds the unique key}
+--   {"deduplicated", id of the task or run that holds the unique key}
 --   {"order_full"}: its order key has too many unfinished tasks
 --   {"stopping"}: it is in its grace period
 --   {"not_dead", state}
@@ -69,6 +69,9 @@ if holder and holder ~= id then
   local ends = redis.call('ZSCORE', KEY.windows, unique)
   if not ends or tonumber(ends) > now then return { 'deduplicated', holder } end
 end
+local key_of_run = task.in_run and redis.call('HGET', run_key, RUN.unique)
+local holding_run = key_of_run and redis.call('HGET', KEY.uniques, key_of_run)
+if holding_run and holding_run ~= run then return { 'deduplicated', holding_run } end
 if task.order_key and not lazy.order.has_room(task.order_key, 1) then return { 'order_full' } end
 if lazy.grace.lasts(id, task) then return { 'stopping' } end
 

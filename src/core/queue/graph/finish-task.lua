@@ -1,7 +1,6 @@
 -- Ends tasks and releases their dependents.
 
 -- @include core/queue/task/common
--- @include core/queue/replies/add-reply
 -- @include core/queue/task/run-indexes
 -- @lazy core/queue/waits/suspended
 -- @lazy core/queue/task/untrusted/untrusted
@@ -97,6 +96,7 @@ local function end_task(id, state, reason, output, err, parents, task, field, is
   if task.reply then lazy.add_reply(id, task.reply, now) end
   if task.timeout or task.deadline_at then redis.call('ZREM', KEY.deadlines, id) end
   if task.start_by then redis.call('ZREM', KEY.expiring, id) end
+  if task.unique and task.replaces then lazy.remember_holder(id, task.replaces, state == 'completed') end
   if task.unique then lazy.release_unique(id, task.unique) end
   if task.order_key and not is_stopping then lazy.order.leave(id, task.order_key) end
   policies.ended(id, task, is_stopping)

@@ -29,6 +29,7 @@ type Reserved = [
   ofTask: string,
   outcome: string,
   traceparent: string,
+  isRun: 0 | 1,
 ];
 
 export function replyOutbox({ execute }: TaskConnection): ReplyStore {
@@ -50,7 +51,7 @@ export function replyOutbox({ execute }: TaskConnection): ReplyStore {
     async reserveReplies(limit) {
       const found = await execute(scripts.reserveReplies, [limit, MAX_BATCH_BYTES, RESERVED_MS, MAX_TRIES]);
       return (found as Reserved[]).map(
-        ([id, request, until, tries, ofTask, outcome, traceparent]): ReservedReply => ({
+        ([id, request, until, tries, ofTask, outcome, traceparent, isRun]): ReservedReply => ({
           id,
           request,
           until: Number(until),
@@ -58,6 +59,7 @@ export function replyOutbox({ execute }: TaskConnection): ReplyStore {
           ofTask: ofTask || undefined,
           outcome: outcome || undefined,
           traceparent: traceparent || undefined,
+          ...(isRun === 1 && { isRun: true }),
         }),
       );
     },

@@ -114,12 +114,16 @@ function publishersRequest(prefix: string, message: Envelope): ReplyRequest | un
 }
 
 /** For the message of another program. Throws INVALID_INPUT if the publisher would wait for a reply in vain. */
-export function checkedReplyRequest(prefix: string, message: Envelope): ReplyRequest | undefined {
+export function checkedReplyRequest(
+  prefix: string,
+  message: Envelope,
+  what = 'The task message',
+): ReplyRequest | undefined {
   const request = publishersRequest(prefix, message);
   if (request !== undefined || !asksForReply(message)) return request;
   const queue = replyQueue(prefix, sendersOf(message)[0] || '<user_id>');
   throw InvalidInput(
-    'The task message',
+    what,
     `with the header ${REPLY_HEADER}, set the property user_id to your login, and reply_to to '${queue}'`,
   );
 }

@@ -13,6 +13,7 @@ import { brokerUserOf, isAgentUser } from '../../access/identity.js';
 import type { Emitter } from '../../emitter.js';
 import type { CoreInstance } from '../../instance.js';
 import { WORK_POLL_MS, whenPending } from '../../pending-work.js';
+import { type BuiltReply, readRunReply } from '../../tasks/submit/run-reply.js';
 import { ReplyUnavailable } from '../task/errors.js';
 import { addressOfDestination, destinationProblem } from './destinations.js';
 import { refusalOf } from './owe.js';
@@ -38,6 +39,7 @@ interface ReplySenderDeps {
   readonly isForwarder: (login: string) => boolean;
   readonly render: RenderReply;
   readonly whyNotGranted: (destination: string) => Promise<string | undefined>;
+  readonly readRun: (id: string) => Promise<BuiltReply | undefined>;
 }
 
 /** Runs on every manager. */
@@ -47,7 +49,8 @@ export function replySender({ ports, emitter, config }: CoreInstance, render: Re
   const own = config.MUSTER_IDENTITY === 'off' ? '' : decodeURIComponent(brokerUserOf(config.AMQP_URL) ?? 'guest');
   const isForwarder = (login: string): boolean => login === own || isAgentUser(prefix, login);
   const whyNotGranted = (destination: string) => destinationProblem({ ports, config }, destination);
-  const deps = { bus: ports.bus, tasks: ports.tasks, emitter, prefix, isForwarder, render, whyNotGranted };
+  const readRun = (id: string) => readRunReply(ports.tasks, id, config.MUSTER_MAX_PAYLOAD);
+  const deps = { bus: ports.bus, tasks: ports.tasks, emitter, prefix, isForwarder, render, whyNotGranted, readRun };
   const turn = async (signal: AbortSignal): Promise<void> => {
     while (await sendDueReplies(deps)) if (signal.aborted) return;
   };
@@ -60,7 +63,11 @@ async function sendDueReplies(deps: ReplySenderDeps): Promise<boolean> {
   if (deps.bus.state !== 'ready') return false;
   const due = await deps.tasks.reserveReplies(BATCH);
   if (due.length === 0) return false;
-  const settled = await Promise.all(due.map((reply) => send(deps, reply)));
+  const withOutcome = async (reply: ReservedReply) => ({
+    ...reply,
+    ...(reply.isRun && (await deps.readRun(reply.id))),
+  });
+  const settled = await Promise.all(due.map(async (reply) => send(deps, await withOutcome(reply))));
   await deps.tasks.settleReplies(settled);
   for (const problem of new Set(settled.flatMap(({ problem }) => problem ?? [])))
     reportFailure(deps.emitter, LOOP, problem);
@@ -88,7 +95,13 @@ async function send(deps: ReplySenderDeps, reserved: ReservedReply): Promise<Set
   try {
     const problem = request.granted && (await deps.whyNotGranted(queue));
     if (problem !== undefined) return { ...later, problem };
-    await publish(deps, { ...request, traceparent: request.traceparent ?? reserved.traceparent }, id, body);
+    await publish(
+      deps,
+      { ...request, traceparent: request.traceparent ?? reserved.traceparent },
+      id,
+      body,
+      reserved.isRun,
+    );
     return reserved;
   } catch (error) {
     if (propertyOf(error, 'code') !== 'UNROUTABLE') return { ...later, problem: errorMessage(error) };
@@ -119,6 +132,7 @@ async function publish(
   { queue, granted, correlationId, traceparent, format }: ReplyRequest,
   id: string | undefined,
   json: string,
+  isRun = false,
 ): Promise<void> {
   const sendAs = (reply: { readonly status: string }, text: string): Promise<void> => {
     const { body, contentType } = format === undefined ? { body: text, contentType: undefined } : render(format, reply);
@@ -127,7 +141,7 @@ async function publish(
       body: Buffer.from(body),
       contentType,
       correlationId: correlationId ?? id,
-      type: 'task_reply',
+      type: isRun ? 'run_reply' : 'task_reply',
       appId: 'muster',
       headers: { 'x-muster-status': reply.status, ...(traceparent && { traceparent }) },
       // Waiting for one publisher's full queue would delay the replies to all others.

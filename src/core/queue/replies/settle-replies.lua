@@ -18,9 +18,9 @@ for i = 4, #ARGV, 6 do
   elseif is_reserved then
     redis.call('ZREM', replies, entry)
     redis.call('HDEL', KEY.failedReplies, entry)
-    local key = KEY.task(id)
-    local owed = id ~= '' and tonumber(redis.call('HGET', key, TASK.replies_owed)) or 0
-    if owed > 0 then redis.call('HSET', key, TASK.replies_owed, owed - 1) end
+    local key, field = owed_replies(id)
+    local owed = id ~= '' and tonumber(redis.call('HGET', key, field)) or 0
+    if owed > 0 then redis.call('HSET', key, field, owed - 1) end
   end
 end
 return 0

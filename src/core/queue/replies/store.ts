@@ -1,6 +1,6 @@
 // The outbox of replies to publishers. Requests are opaque strings here, and sender.ts decides who receives what.
 //
-// A task keeps the request of the message from which it was stored. Each time the task ends, that request becomes due
+// A task or run keeps the request of the message from which it was stored. Each time it ends, that request becomes due
 // in the same step. A request leaves the outbox only through settleReplies(), and until then neither retention, a purge
 // nor the archive removes its task.
 
@@ -29,6 +29,8 @@ export interface ReservedReply {
   readonly outcome?: string | undefined;
   /** That of the task. */
   readonly traceparent?: string | undefined;
+  /** The id is that of a run, which keeps `ofTask`. A run has no stored outcome. */
+  readonly isRun?: true;
 }
 
 export interface SettledReply extends Pick<ReservedReply, 'id' | 'request' | 'until' | 'tries'> {

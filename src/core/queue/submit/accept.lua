@@ -7,6 +7,7 @@
 -- @include core/queue/attempt/start
 -- @lazy core/queue/timers/tombstones
 -- @lazy debounce
+-- @lazy replace
 -- @include base/redis/watermark
 -- @include core/queue/task/run-indexes
 -- @include submission-codec
@@ -32,6 +33,12 @@ end
 -- -> that task | false: the submission needs a task of its own
 local function merge(submission)
   local unique, debounce = submission.options.unique, submission.options.debounce
+  if submission.task.replaces then
+    local latest, tenant = lazy.replace.latest(unique), submission.task.tenant
+    local is_foreign = latest and tenant and (redis.call('HGET', KEY.task(latest), TASK.tenant) or tenant) ~= tenant
+    -- Work that is stored again is older than the latest holder.
+    return latest ~= submission.id and (is_foreign or not submission.options.is_newest) and latest
+  end
   local holder = redis.call('HGET', KEY.uniques, unique)
   if not holder then return false end
   if debounce then return lazy.debounce(holder, submission.body, debounce, submission.task.reply) and holder end
@@ -144,6 +151,7 @@ end
 local function hold_unique_key(submission)
   local id, options = submission.id, submission.options
   local window = tonumber(options.span)
+  if options.is_newest then submission.marked = lazy.replace.take(options.unique, id) end
   redis.call('HSET', KEY.uniques, options.unique, id)
   if window then
     redis.call('ZADD', KEY.windows, now + window, options.unique)
@@ -178,6 +186,7 @@ local function first_wait(submission, lineage)
     redis.call('HSET', KEY.task(id), TASK.not_before, not_before)
   end
   local is_behind = task.order_key and lazy.order.join(id, task.order_key, lineage)
+  if task.replaces and lazy.waits_for_replaced(id, task) then is_behind = true end
   policies.accepted(id, task)
   if task.approval then redis.call('SADD', KEY.open(id), '#approval') end
   if task.approval or is_behind then return 'blocked', not is_behind end
@@ -236,6 +245,9 @@ local function accept(submission, watermark, lineage)
   local state, needs_only_approval = first_wait(submission, lineage)
   if not state then return submission.options.taker and start_new(submission) or lazy.store_ready(submission) end
   lazy.store_waiting(submission.id, state, unpack(submission.fields))
+  -- A task that replaces one of its own ancestors survives that cancellation.
+  local root = submission.task.root or split(submission.id)
+  if submission.marked and submission.marked[root] then lazy.cancel_marks.exempt(root, submission.id) end
   if needs_only_approval then lazy.ask_for_approval(submission.id, now) end
   return 'waits'
 end

@@ -7,7 +7,7 @@ import { RECHECK_MS } from '../deliver/rules/outbox.js';
 import { isRefusable } from '../graph/cancellation/rules.js';
 import type { Policies } from '../policy.js';
 import { rootOf } from '../task/answers.js';
-import { queueFields } from '../task/keys.js';
+import { queueFields, queueRunFields } from '../task/keys.js';
 import { lineageFields, pathOf } from '../task/lineage.js';
 import { indexedLabels, indexNames } from '../task/run-indexes.js';
 import { markJson } from '../task/untrusted/rules.js';
@@ -107,6 +107,8 @@ function taskFields(task: NewTask, policies: Policies): (string | number)[] {
     order_key: task.orderKey,
     queued_for: task.hasMessage === true ? 1 : undefined,
     body_tail: task.unique?.debounce?.tail,
+    replaces: task.unique?.replaces && task.unique.digest,
+    replaceable: task.lineage?.replaceable,
   });
   for (const policy of policies) if (policy.fields !== undefined) fields.push(...policy.fields(task));
   const { lineage } = task;
@@ -147,9 +149,16 @@ export function runHead(run: NewRun, context: SubmitContext, part: RunPart): Arg
     // A run that was admitted may use the memory above the watermark, but one run must not exceed maxmemory.
     context.watermark === undefined ? '' : part.mode === 'more' ? 100 : context.watermark,
     context.watermark === undefined || part.mode === 'more' ? '' : subjectsOf(run.tasks),
+    termsArgument(run),
     shared.length,
     ...shared,
   ];
+}
+
+function termsArgument({ name, priority, deadlineAt, unique, replaces, reply, isEarly }: NewRun): string {
+  const stored = { name, priority, deadline_at: deadlineAt, unique, replaces: replaces || undefined, reply };
+  const fields = hashArguments(queueRunFields, stored).map(String);
+  return fields.length === 0 ? '' : jsonForLua({ fields, unique, replaces, is_early: isEarly });
 }
 
 /** The number of leading tasks with the same tenant. 0 if the first has none. */
@@ -181,6 +190,7 @@ export function acceptedTask(
     taker: context.claimer ?? (assigns && isAssignable(task) ? '*' : undefined),
     unique: unique?.digest,
     span: unique && String(span(unique)),
+    is_newest: unique?.replaces === 'holder' || undefined,
     indexes: indexNames(rootOf(task.id), context.root, labels, [task]) || undefined,
     debounce: unique?.debounce && debounceText(unique.debounce),
     merge_digest: context.mergeDigest || undefined,

@@ -10,11 +10,19 @@ local RECHECK_MS = 60000
 local ARCHIVED_AT = '-'
 local merges = {}
 
+-- A survivor is a task, or a run with a unique key.
+local function times_of(survivor)
+  local task = HMGET(KEY.task(survivor), TASK.submitted_at, TASK.finished_at)
+  if task.submitted_at then return task end
+  local run = HMGET(KEY.run(survivor), RUN.submitted_at, RUN.finished_at)
+  return run
+end
+
 -- -> the survivor, the digest of the merged submission, and when the survivor ended | nil: the id is no alias
 function merges.find(id)
   local survivor, submitted_at, digest = string.match(redis.call('HGET', KEY.merges, id) or '', '^(%S+) (%S+) (.*)$')
   if not survivor then return nil end
-  local task = HMGET(KEY.task(survivor), TASK.submitted_at, TASK.finished_at)
+  local task = times_of(survivor)
   -- The survivor may have been deleted, and its id used again.
   if task.submitted_at == submitted_at or task.submitted_at and submitted_at == ARCHIVED_AT then
     return survivor, digest, task.finished_at
@@ -23,8 +31,7 @@ function merges.find(id)
 end
 
 function merges.record(id, survivor, digest)
-  local submitted_at = redis.call('HGET', KEY.task(survivor), TASK.submitted_at)
-    or is_archived(survivor) and ARCHIVED_AT
+  local submitted_at = times_of(survivor).submitted_at or is_archived(survivor) and ARCHIVED_AT
   -- A key that is held for a fixed window can outlast its task.
   if not submitted_at then return end
   redis.call('HSET', KEY.merges, id, survivor .. ' ' .. submitted_at .. ' ' .. digest)

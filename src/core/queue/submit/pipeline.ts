@@ -71,9 +71,12 @@ async function place(deps: QueueCommandsDeps, request: SubmitRequest, origin: Or
     given === undefined && key !== undefined
       ? await idOfSubmission(deps.tasks, key, tasks[0] ?? {}, origin)
       : undefined;
-  let id = given ?? ofKey ?? newRunId(deps, request.tasks, origin);
+  // The unique key of a run confines it to the first partition, as that of a task would.
+  const { unique } = request;
+  const needs = unique === undefined ? request.tasks : [{ ...request.tasks[0]!, unique }];
+  let id = given ?? ofKey ?? newRunId(deps, needs, origin);
   if (isSpread(id)) id = await atTenantLimits(deps, id, request.tasks, origin, given === undefined);
-  checkColocated(id, request.tasks);
+  checkColocated(id, needs);
   for (const policy of deps.policies) policy.check?.(request);
   return { id, origin, tasks };
 }

@@ -126,14 +126,10 @@ export function prepareTask(
   limits: Limits,
   policies: Policies,
 ): NewTask {
-  return toNewTask(
-    id,
-    spec.budget === undefined ? spec : { ...spec, budgeted: true },
-    [],
-    traceparent,
-    limits,
-    policies,
-  );
+  let template = spec;
+  if (spec.budget !== undefined) template = { ...template, budgeted: true };
+  if (spec.unique?.replace === true) template = { ...template, replaceable: true };
+  return toNewTask(id, template, [], traceparent, limits, policies);
 }
 
 /**

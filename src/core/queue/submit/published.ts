@@ -14,7 +14,7 @@ import type { Placed, SubmitRequest } from './request.js';
 import type { NewTask, NewTaskStore, SubmitAnswer } from './store.js';
 import { hasTenantKeys, withStoredKeysOfOne } from './tenant-keys.js';
 import { isForeign } from './tenant-names.js';
-import { withoutDebounce } from './unique.js';
+import { asNewest, asRestored, withoutDebounce } from './unique.js';
 import type { Entrance } from './watermark.js';
 import { isRejection, type TaskWriter } from './writer.js';
 
@@ -87,10 +87,10 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
       startBy: expiresInMs === undefined ? undefined : startBy(record, await storeTime(), expiresInMs),
     };
     Object.assign(record, arrival);
-    if (kind === 'new') return [record];
+    if (kind === 'new') return [asNewest(record)];
     // A task that is running must not wait, because it would then run again.
-    if (kind === 'begun') return [withoutDebounce({ ...record, notBefore: undefined, orderKey: undefined })];
-    return [withoutDebounce(record)];
+    if (kind === 'begun') return [asRestored({ ...record, notBefore: undefined, orderKey: undefined })];
+    return [kind === 'restored' ? asRestored(record) : withoutDebounce(record)];
   }
 
   store({ origin }: Placed, [record]: readonly NewTask[], { watermark }: Entrance): Promise<SubmitAnswer> {

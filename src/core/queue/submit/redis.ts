@@ -115,6 +115,8 @@ export function redisNewTasks(
           return fullAnswer(answer);
         case 'tree_cancelled':
           return { outcome, top: rest[0] as string };
+        case 'deduplicated':
+          return { outcome, id: rest[0] as string };
         case 'order_full':
         case 'task_exists':
           return { outcome, key: rest[0] as string };
@@ -123,7 +125,7 @@ export function redisNewTasks(
           return { outcome, task, dependency };
         }
         default:
-          return { outcome: outcome as 'duplicate' | 'conflict' | 'busy' | 'no_run' };
+          return { outcome: outcome as 'duplicate' | 'conflict' | 'busy' | 'early' | 'no_run' };
       }
     },
 

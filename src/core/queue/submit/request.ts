@@ -6,6 +6,8 @@ import type { Origin } from '../task/origin.js';
 export interface SubmitRequest {
   readonly tasks: readonly SingleTaskSpec[];
   readonly terms: RootTerms;
+  /** The unique key of a run. */
+  readonly unique?: unknown;
   /** The id that the caller chose. */
   readonly id?: string | undefined;
   /** The idempotency key from which the id is derived. */

@@ -4,18 +4,24 @@ import { inBackground } from '../../../base/async/service.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { splitTaskId } from '../../../base/names.js';
-import type { RunSpec } from '../../tasks/contract.js';
+import { toClass } from '../../../base/priority.js';
+import { isoTime } from '../../../base/time/clock.js';
+import type { Run, RunSpec, TaskSpec } from '../../tasks/contract.js';
+import { OutOfTurn } from '../deliver/arrival-order.js';
+import { oweOutcome } from '../replies/owe.js';
 import { DuplicateTask, SubmissionInProgress, TaskNotFound, UnknownDependency } from '../task/errors.js';
 import { checkLabels, inherit } from '../task/lineage.js';
 import type { Origin } from '../task/origin.js';
+import { undoneBy } from '../task/rules/of-workflow.js';
 import type { QueueStore } from '../task/store.js';
 import { conflictOf, runDifferences } from './conflict.js';
 import { mayJoinPayer, originBelowPayer, originOfParent } from './parent.js';
 import type { Submission } from './pipeline.js';
 import { NO_LIMITS, prepareRun, withFreeKeys } from './prepare.js';
 import { isRepeatable, type Placed, type SubmitRequest } from './request.js';
-import type { NewRun, NewTask, SubmitRunAnswer } from './store.js';
+import type { NewRun, NewTask, RunTerms, SubmitRunAnswer } from './store.js';
 import { hasTenantKeys, withStoredKeys } from './tenant-keys.js';
+import { digestOfRunKey } from './unique.js';
 import type { Entrance } from './watermark.js';
 import { contextOf, isRejection, submitterOf, type TaskWriter, withoutStep } from './writer.js';
 
@@ -25,37 +31,49 @@ export interface SubmittedRun {
   readonly run: string;
   /** The task ids in submission order. */
   readonly tasks: readonly string[];
+  /** Nothing was stored, because this run holds the same unique key. */
+  readonly deduplicated?: true;
+}
+
+/** For a published run. */
+export interface RunArrival extends Pick<RunTerms, 'isEarly'> {
+  /** The tasks that could start immediately are delayed until this time. */
+  readonly heldUntil?: number | undefined;
 }
 
 type Answer = SubmitRunAnswer | { readonly outcome: 'too_many' };
 
-interface JoinedRun {
-  readonly keys: ReadonlySet<string>;
-  readonly labels: RunSpec['labels'];
-  readonly budgeted?: boolean;
-}
+type JoinedRun = Partial<Run> & { readonly keys: ReadonlySet<string> };
 
-/** The keys and labels of the run that tasks are added to. New tasks inherit the labels and the budget. */
+/** The run that tasks are added to, and its keys. New tasks inherit its labels, budget, priority and deadline. */
 export async function readJoined(tasks: QueueStore, run: string): Promise<JoinedRun> {
   const [ids, found] = await Promise.all([tasks.runTasks(run), tasks.findRun(run)]);
   if (ids.length === 0) throw TaskNotFound(run);
-  return { keys: new Set(ids.map((id) => splitTaskId(id).key)), labels: found?.labels, budgeted: found?.budgeted };
+  return { ...found, keys: new Set(ids.map((id) => splitTaskId(id).key)) };
 }
 
 export class RunSubmission implements Submission<Answer, SubmittedRun> {
   readonly request: SubmitRequest;
   readonly #writer: TaskWriter;
   readonly #spec: RunSpec;
-  readonly #heldUntil: number | undefined;
+  readonly #arrival: RunArrival;
+  #terms: RunTerms = {};
   #digest = '';
   #joined: JoinedRun | undefined;
 
-  constructor(writer: TaskWriter, spec: RunSpec, appendTo: string | undefined, heldUntil?: number) {
-    const { tasks, id } = spec;
-    this.request = { tasks, terms: spec, id, key: id === undefined ? spec.idempotency_key : undefined, appendTo };
+  constructor(writer: TaskWriter, spec: RunSpec, appendTo: string | undefined, arrival: RunArrival) {
+    const { tasks, id, unique } = spec;
+    this.request = {
+      tasks,
+      terms: spec,
+      unique,
+      id,
+      key: id === undefined ? spec.idempotency_key : undefined,
+      appendTo,
+    };
     this.#writer = writer;
     this.#spec = spec;
-    this.#heldUntil = heldUntil;
+    this.#arrival = arrival;
   }
 
   async admit(caller: Origin): Promise<Origin> {
@@ -72,7 +90,7 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
     return isNew && mayJoinPayer(named, spec) ? originBelowPayer(tasks, named) : named;
   }
 
-  async build({ id: run, origin, tasks: specs }: Placed): Promise<NewTask[]> {
+  async build({ id: run, origin, tasks: placed }: Placed): Promise<NewTask[]> {
     const { tasks, backup, names } = this.#writer.deps;
     const spec = this.#spec;
     if (this.request.appendTo !== undefined) {
@@ -84,6 +102,9 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
     const joined = this.#joined;
     const inherited = inherit(origin, { ...spec.labels, ...joined?.labels });
     if (origin.root === undefined) inherited.budgeted = joined?.budgeted;
+    if (joined?.replaceable || spec.unique?.replace) inherited.replaceable = true;
+    const deadlineAt = await this.#deadline();
+    const specs = this.#withTermsOfRun(placed, deadlineAt);
     const owned = {
       ...spec,
       tasks: specs.some(hasTenantKeys) ? await withStoredKeys(tasks, run, specs) : [...specs],
@@ -99,7 +120,48 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
     );
     if (isRepeatable(this.request))
       this.#digest = digestOf({ ...spec, tasks: spec.tasks.map(withoutStep), traceparent: undefined });
-    return this.#heldUntil === undefined ? records : this.#held(records, this.#heldUntil);
+    const { heldUntil, isEarly } = this.#arrival;
+    if (joined === undefined)
+      this.#terms = {
+        name: spec.name,
+        priority: spec.priority === undefined ? undefined : toClass(spec.priority),
+        deadlineAt,
+        unique: spec.unique && digestOfRunKey(spec.unique.key, records, origin),
+        replaces: spec.unique?.replace,
+        reply: origin.reply && JSON.stringify(origin.reply),
+        isEarly,
+      };
+    return heldUntil === undefined ? records : this.#held(records, heldUntil);
+  }
+
+  /** Tasks that are added after the deadline of their run are new work, and do not get it. */
+  async #deadline(): Promise<number | undefined> {
+    const { storeTime } = this.#writer.deps;
+    const { deadline_at: time, deadline_ms: ms } = this.#spec;
+    const ofJoined = this.#joined?.deadline_at;
+    if (ofJoined !== undefined) return Date.parse(ofJoined) > (await storeTime()) ? Date.parse(ofJoined) : undefined;
+    if (ms === undefined) return time === undefined ? undefined : Date.parse(time);
+    if (time !== undefined)
+      throw InvalidInput(
+        'The run',
+        "it has both 'deadline_ms' and 'deadline_at' (deadlineMs and deadlineAt); use one of them",
+      );
+    return Math.ceil((await storeTime()) + ms);
+  }
+
+  /** The priority of the run takes precedence over that of its submitter. Compensation must outlive the run's deadline. */
+  #withTermsOfRun(placed: readonly TaskSpec[], deadlineAt: number | undefined): readonly TaskSpec[] {
+    const { priority } = this.#joined ?? this.#spec;
+    if (priority === undefined && deadlineAt === undefined) return placed;
+    return placed.map((task, i) => {
+      if (undoneBy(task.parameters) !== undefined) return task;
+      const own = task.deadline_at === undefined ? Number.POSITIVE_INFINITY : Date.parse(task.deadline_at);
+      return {
+        ...task,
+        priority: this.#spec.tasks[i]!.priority ?? priority ?? task.priority,
+        ...(deadlineAt !== undefined && deadlineAt < own && { deadline_at: isoTime(deadlineAt) }),
+      };
+    });
   }
 
   async #held(records: readonly NewTask[], until: number): Promise<NewTask[]> {
@@ -113,7 +175,10 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
     const { deps } = this.#writer;
     const context = contextOf(deps, id, origin, true);
     return this.#writer.counted(context, records.length, () =>
-      deps.tasks.submitRun(this.#newRun(id, records), watermark === undefined ? context : { ...context, watermark }),
+      deps.tasks.submitRun(
+        { ...this.#newRun(id, records), ...this.#terms },
+        watermark === undefined ? context : { ...context, watermark },
+      ),
     );
   }
 
@@ -129,6 +194,10 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
     if (answer.outcome === 'duplicate' || answer.outcome === 'conflict')
       await writer.requireOwnId(run, this.request.key, placed.tasks[0] ?? {});
     if (isRejection(answer)) throw await writer.errorOf(answer, origin, records[0]!, entrance);
+    // A new run makes its own request due when it ends. The caller that stores an early run also records its request.
+    const isRepeat = answer.outcome === 'duplicate' || answer.outcome === 'deduplicated';
+    if (origin.reply !== undefined && isRepeat && this.#arrival.isEarly !== true)
+      await oweOutcome(writer.deps.tasks, run, origin.reply, undefined, 'another run holds its unique key');
     switch (answer.outcome) {
       case 'accepted':
         emitter.emit('run.submitted', {
@@ -138,7 +207,12 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
         });
         // The rest of a large run is released in the background. If this process dies, a manager continues.
         inBackground(emitter, 'release', this.#release(answer));
+        if (this.#terms.replaces === true) await writer.commands.replacements.begin(this.#terms.unique!);
         break;
+      case 'deduplicated':
+        return { run: answer.id, tasks: await writer.deps.tasks.runTasks(answer.id), deduplicated: true };
+      case 'early':
+        throw new OutOfTurn();
       case 'duplicate':
         if (backup !== undefined) await this.#addLost(placed, records);
         break;

@@ -13,6 +13,7 @@ import { asSubmitted, isSameTask, NO_LIMITS, prepareTask } from './prepare.js';
 import { isRepeatable, type Placed, type SubmitRequest } from './request.js';
 import type { NewTask, SubmitAnswer } from './store.js';
 import { hasTenantKeys, withStoredKeysOfOne } from './tenant-keys.js';
+import { asNewest } from './unique.js';
 import type { Entrance } from './watermark.js';
 import { contextOf, isRejection, submitterOf, type TaskWriter, withoutStep } from './writer.js';
 
@@ -56,7 +57,7 @@ export class SingleSubmission implements Submission<SubmitAnswer, Submitted> {
     const isPlain =
       (submitted_by ?? source_id ?? origin.parent ?? origin.untrusted ?? origin.traceExtras ?? labels) === undefined;
     const template = isPlain ? spec : { ...spec, ...inherit(origin, labels), submitted_by, source_id };
-    this.#built = prepareTask(id, template, origin.traceparent, NO_LIMITS, this.#writer.deps.policies);
+    this.#built = asNewest(prepareTask(id, template, origin.traceparent, NO_LIMITS, this.#writer.deps.policies));
     if (origin.reply !== undefined) Object.assign(this.#built, { reply: JSON.stringify(origin.reply) });
     if (isRepeatable(this.request)) this.#digest = digestOf(withoutStep(this.#spec));
     return [this.#built];

@@ -84,6 +84,8 @@ export interface UniqueClaim {
   readonly until: 'started' | 'finished' | number;
   /** With `until: 'started'`. Until the holder first becomes ready, a submission replaces its parameters. */
   readonly debounce?: Debounce;
+  /** Set for `unique.replace`. See asNewest(). */
+  readonly replaces?: 'holder' | 'nothing';
 }
 
 export interface Debounce {
@@ -147,7 +149,21 @@ export type SubmitAnswer =
    */
   | { readonly outcome: 'deduplicated'; readonly id: string; readonly isRepeat?: true };
 
-export interface NewRun {
+/** The options that a new run keeps. Times are Unix ms. */
+export interface RunTerms {
+  readonly name?: string | undefined;
+  readonly priority?: PriorityClass | undefined;
+  readonly deadlineAt?: number | undefined;
+  /** The digest of its unique key. */
+  readonly unique?: string | undefined;
+  readonly replaces?: boolean | undefined;
+  /** See replies/store.ts. */
+  readonly reply?: string | undefined;
+  /** Another caller must store the run, and this one only learns whether it has (deliver/arrival-order.ts). */
+  readonly isEarly?: boolean | undefined;
+}
+
+export interface NewRun extends RunTerms {
   readonly run: string;
   readonly tasks: readonly NewTask[];
   readonly labels: Readonly<Record<string, string>>;
@@ -168,6 +184,9 @@ export type SubmitRunAnswer =
   | { readonly outcome: 'duplicate' }
   | { readonly outcome: 'conflict' }
   | { readonly outcome: 'busy' }
+  | { readonly outcome: 'early' }
+  /** Nothing was stored, because the run with this id holds the same unique key, or did at an earlier try. */
+  | { readonly outcome: 'deduplicated'; readonly id: string }
   | { readonly outcome: 'no_run' }
   /** `key`: the order key that would have too many unfinished tasks. */
   | { readonly outcome: 'order_full'; readonly key: string }

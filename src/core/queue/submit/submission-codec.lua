@@ -9,6 +9,7 @@
 --     taker: the instance that has its message, and claims it | '*': any agent with a free slot
 --     unique: digest of its unique key
 --     span: how long it holds that key: 's' until it starts | 'f' until it finishes | a duration in ms
+--     is_newest: true if it replaces the holder of that key
 --     indexes: as run-indexes.lua reads them
 --     debounce: see debounce.lua
 --     merge_digest: set if the id becomes an alias in a merge. The script must then include merges.lua

@@ -12,10 +12,10 @@ import { conflictOf } from './conflict.js';
 import { submit } from './pipeline.js';
 import { asSubmitted, differingFields, NO_LIMITS, prepareForeign, prepareTask } from './prepare.js';
 import { type Adoption, findSame, type Published, PublishedSubmission } from './published.js';
-import { RunSubmission, readJoined, type SubmittedRun } from './run.js';
+import { type RunArrival, RunSubmission, readJoined, type SubmittedRun } from './run.js';
 import { SingleSubmission, type Submitted } from './single.js';
 import type { NewTask, SubmitAnswer } from './store.js';
-import { withoutDebounce } from './unique.js';
+import { asRestored, withoutDebounce } from './unique.js';
 import { isRejection, type Rejection, type SubmitCommands, TaskWriter } from './writer.js';
 
 /** The data needed to restore a lost task. */
@@ -41,10 +41,10 @@ export class Submissions {
 
   /**
    * Stores all tasks of a run or none. With `appendTo`, adds up to 500 tasks to an existing run, and `spec.labels`
-   * applies only to them. With `heldUntil`, the tasks that could start immediately are delayed until then.
+   * applies only to them.
    */
-  submitRun(spec: RunSpec, caller: Origin, appendTo?: string, heldUntil?: number): Promise<SubmittedRun> {
-    return submit(this.#deps, new RunSubmission(this.#writer, spec, appendTo, heldUntil), caller);
+  submitRun(spec: RunSpec, caller: Origin, appendTo?: string, arrival: RunArrival = {}): Promise<SubmittedRun> {
+    return submit(this.#deps, new RunSubmission(this.#writer, spec, appendTo, arrival), caller);
   }
 
   /** Stores the task of a message, without dispatching it. */
@@ -55,14 +55,16 @@ export class Submissions {
   /** Rejects with IDEMPOTENCY_CONFLICT unless the stored task with this id matches `spec`, apart from dependencies. */
   async requireInRun(id: string, spec: Omit<SingleTaskSpec, 'budget'>, key: string): Promise<void> {
     const { tasks, policies } = this.#deps;
-    const { labels } = await readJoined(tasks, splitTaskId(id).run);
+    const { labels, deadline_at } = await readJoined(tasks, splitTaskId(id).run);
     const task = prepareTask(id, { ...spec, workflow_type: labels?.workflow_type }, '', NO_LIMITS, policies);
-    if ((await findSame(tasks, task, spec)) !== undefined) return;
+    // The stored task may have the deadline of its run.
+    const stated = deadline_at === undefined ? spec : { ...spec, deadline_ms: 0 };
+    if ((await findSame(tasks, task, stated)) !== undefined) return;
     const [handoffs, body, known] = await Promise.all([tasks.handoffs(id), tasks.body(id), tasks.find(id)]);
     if (body === undefined) throw IdempotencyConflict(key);
     // A handoff changes these two fields.
     const changed = handoffs.length === 0 ? [] : ['capability', 'assigned_to'];
-    const fields = differingFields(asSubmitted(body, known), task, spec).filter((field) => !changed.includes(field));
+    const fields = differingFields(asSubmitted(body, known), task, stated).filter((field) => !changed.includes(field));
     if (fields.length === 0 && handoffs.length > 0) return;
     throw conflictOf(
       key,
@@ -88,6 +90,6 @@ export class Submissions {
     const { limits, policies } = this.#deps;
     const task = prepareForeign(id, JSON.parse(body) as TaskMessage, traceparent, limits, policies);
     await this.#deps.backup?.prepare(task, true);
-    await this.resubmit(task, { traceparent, root, hops });
+    await this.resubmit(asRestored(task), { traceparent, root, hops });
   }
 }

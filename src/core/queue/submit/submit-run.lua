@@ -16,6 +16,11 @@
 --   ordered: JSON, [order key, number of this call's tasks with it] for each key | ''
 --   watermark: as watermark.lua reads it
 --   subjects: for new work, JSON of the distinct [capability] or [capability, tenant] of its tasks | ''
+--   terms: JSON | '', with those of these that are set:
+--     fields: for the record of a new run: field, value, field, value ...
+--     unique: the digest of its unique key
+--     replaces: true if it replaces the holder of that key
+--     is_early: true if another caller must store the run
 --   shared: an argument count, then field, value, field, value ... for the record of every task
 -- Then records, as written by `chunkRun` in arguments.ts; '' where unset. A task:
 --   'T', key, body, deadline, "approval" if it needs one | "edges" if a 'D' record has all its dependencies, order key
@@ -28,6 +33,8 @@
 --   {"accepted", {tasks that are now ready}, {tasks that ended}, 1 if more dependents must be released | 0}
 --   {"archived", id}: the run or its root must be restored first
 --   {"duplicate"}: the same run was already submitted
+--   {"deduplicated", id of the run that holds the unique key}
+--   {"early"}: nothing speaks against the run, but it is not stored yet
 --   {"conflict"}: a different task or run has this id
 --   {"busy"}: another client is submitting the run, or it is being deleted
 --   {"tree_cancelled", top}: the task that submits it is in a cancelled tree
@@ -43,6 +50,7 @@
 -- @include core/queue/task/run-indexes
 -- @include core/ports/archive/marks
 -- @lazy merges
+-- @lazy replace
 -- @lazy core/queue/waits/suspended
 -- @lazy core/queue/task/untrusted/untrusted
 -- @include core/queue/graph/finish-task
@@ -54,13 +62,15 @@
 
 local run, mode, last, total, digest, owner, labels, assigns, indexes, same_tenant, lineage, ordered, watermark =
   unpack(ARGV, 4, 16)
-local subjects, shared = unpack(ARGV, 17, 18)
+local subjects, terms_json, shared = unpack(ARGV, 17, 19)
+local terms = terms_json == '' and {} or cjson.decode(terms_json)
 local archived = archived_among(run, indexes)
 if archived then return { 'archived', archived } end
-local FIRST_RECORD = 19 + shared
+local FIRST_RECORD = 20 + shared
 local run_key = KEY.run(run)
 local members = KEY.members(run)
-local status = redis.call('HGET', run_key, RUN.state)
+local stored = HMGET(run_key, RUN.state, RUN.unique, RUN.replaces)
+local status = stored.state
 -- For append: key -> state of each existing task that new tasks depend on.
 local states = {}
 -- The marks of those that are untrusted.
@@ -98,7 +108,11 @@ if mode == 'new' then
     return { status == 'open' and 'busy' or 'duplicate' }
   end
   if redis.call('EXISTS', KEY.task(run)) == 1 then return { 'conflict' } end
-  if digest ~= '' and lazy.merges.find(run) then return { 'conflict' } end
+  local survivor, merged_digest
+  if digest ~= '' then
+    survivor, merged_digest = lazy.merges.find(run)
+  end
+  if survivor then return merged_digest == digest and { 'deduplicated', survivor } or { 'conflict' } end
 elseif mode == 'more' then
   if status ~= 'open' or deleted then return { 'busy' } end
 else
@@ -135,6 +149,13 @@ end
 local cancelled_top = cancelled_above(lineage)
 if cancelled_top then return { 'tree_cancelled', cancelled_top } end
 
+-- A run takes its key with its last call, so every call checks that the key is free.
+local holder = terms.unique and not terms.replaces and redis.call('HGET', KEY.uniques, terms.unique)
+if holder then
+  if digest ~= '' then lazy.merges.record(run, holder, digest) end
+  return { 'deduplicated', holder }
+end
+
 if ordered ~= '' then
   for _, entry in ipairs(cjson.decode(ordered)) do
     if not lazy.order.has_room(entry[1], entry[2]) then return { 'order_full', entry[1] } end
@@ -148,6 +169,8 @@ for _, subject in ipairs(subjects == '' and {} or cjson.decode(subjects)) do
   local refusal = policies.refusal({ capability = subject[1], tenant = subject[2], labels = labels }, {})
   if refusal then return refusal end
 end
+
+if terms.is_early then return { 'early' } end
 
 if mode == 'new' then
   redis.call(
@@ -170,7 +193,8 @@ if mode == 'new' then
     RUN.labels,
     labels,
     RUN.never_continues,
-    1
+    1,
+    unpack(terms.fields or {})
   )
   if same_tenant ~= '0' then redis.call('HSET', run_key, RUN.same_tenant, same_tenant) end
   redis.call('ZADD', KEY.runs, now, run)
@@ -284,7 +308,11 @@ end
 local roots, free = {}, {}
 local keys = {}
 -- The shared fields, followed by those of the current task.
-local record = { TASK.state, 'blocked', TASK.submitted_at, NOW, TASK.in_run, '1', unpack(ARGV, 19, FIRST_RECORD - 1) }
+local record = { TASK.state, 'blocked', TASK.submitted_at, NOW, TASK.in_run, '1', unpack(ARGV, 20, FIRST_RECORD - 1) }
+local own = mode == 'append' and stored or terms
+if own.replaces then
+  record[#record + 1], record[#record + 2] = TASK.replaces, own.unique
+end
 local SHARED_SIZE = #record
 
 local i = FIRST_RECORD
@@ -338,6 +366,14 @@ end
 -- The initial tasks are dependents of the run itself, so the last call releases them like any others.
 if #roots > 0 then redis.call('RPUSH', KEY.dependents(run), unpack(roots)) end
 
+-- A run that replaces one of its own ancestors survives that cancellation.
+local function replace_predecessor()
+  local marked, root = lazy.replace.take(terms.unique, run), string.match(lineage, '^%S+')
+  for _, key in ipairs(marked[root or ''] and redis.call('LRANGE', members, 0, -1) or {}) do
+    lazy.cancel_marks.exempt(root, join(run, key))
+  end
+end
+
 local ready, ended, more = {}, {}, 0
 if last == '1' then
   local parents = {}
@@ -355,6 +391,7 @@ if last == '1' then
       if redis.call('HGET', KEY.task(id), TASK.state) == 'blocked' then unblock(id, ready) end
     end
   else
+    if terms.replaces then replace_predecessor() end
     mark_run_running(run)
     parents[1] = run
   end

@@ -8,6 +8,7 @@ import { storeFull } from '../../../base/redis/memory.js';
 import type { RootTerms, TaskMessage, TaskSpec } from '../../tasks/contract.js';
 import { isFinal } from '../../tasks/contract.js';
 import type { QueueCommandsDeps } from '../deps.js';
+import type { Replacements } from '../graph/cancellation/replacement.js';
 import { cancelledText } from '../graph/cancellation/rules.js';
 import type { TreeCanceller } from '../graph/cancellation/sweep.js';
 import { refusalError } from '../policy.js';
@@ -34,6 +35,7 @@ export const isRejection = (answer: SubmitAnswer | SubmitRunAnswer): answer is R
 /** A subset of QueueCommands. */
 export interface SubmitCommands {
   readonly trees: TreeCanceller;
+  readonly replacements: Replacements;
   dispatchReleased(answer: SettleAnswer): Promise<void>;
 }
 
@@ -137,6 +139,7 @@ export class TaskWriter {
         { message: task.body },
       );
       if (answer.ready !== undefined && !isPublished) dispatcher.dispatch([answer.ready]);
+      if (task.unique?.replaces === 'holder') await this.commands.replacements.begin(task.unique.digest);
     } else if (!isPublished) {
       outcomes.unexpect(task.id);
     }

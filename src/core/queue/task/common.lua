@@ -249,11 +249,22 @@ local function make_ready(id, ready, task)
   place_ready(id, task, ready)
 end
 
+-- Makes a task wait while the work that it has replaced may still be running (submit/replace.lua). -> whether it waits
+local function waits_for_replaced(id, task)
+  if redis.call('EXISTS', KEY.replaced(task.replaces)) == 0 then return false end
+  -- The compensation of a replaced run is what the others wait for.
+  if task.in_run and redis.call('HGET', KEY.run((split(id))), RUN.replaced_by) then return false end
+  redis.call('SADD', KEY.open(id), '#replaced')
+  redis.call('RPUSH', KEY.successors(task.replaces), id)
+  return true
+end
+
 -- Called when a blocked task's last wait ends. The task becomes ready, or scheduled if it must not start yet.
 -- `task`: as for make_ready.
 local function unblock(id, ready, task)
   task = task or read_task(id)
   if task.continues and lazy.upstream(id, task) then return end
+  if task.replaces and lazy.waits_for_replaced(id, task) then return store_waiting(id, 'blocked') end
   policies.leaving(id, task, 'blocked')
   local not_before = tonumber(task.not_before or '')
   if not_before and not_before > now then
@@ -304,7 +315,38 @@ local function mark_run_running(run)
   redis.call('HSET', key, RUN.state, 'running')
   redis.call('HDEL', key, RUN.finished_at)
   redis.call('ZREM', KEY.retention, run)
-  redis.call('HSET', KEY.underway, run, workflow_type(redis.call('HGET', key, RUN.labels)))
+  local stored = HMGET(key, RUN.labels, RUN.unique, RUN.replaced_by)
+  redis.call('HSET', KEY.underway, run, workflow_type(stored.labels))
+  local takes_key = stored.unique and not stored.replaced_by and not redis.call('HGET', KEY.uniques, stored.unique)
+  if takes_key then redis.call('HSET', KEY.uniques, stored.unique, run) end
+end
+
+-- The name under which the last holder of a key with `replace` is remembered, like a key with a fixed window.
+local function last_holder_key(digest) return digest .. '^' end
+
+-- Call before a task or run with `replace` releases its key. What it leaves behind, such as descendants or dead
+-- letters, is then replaced by the next submission too.
+local function remember_holder(id, digest, has_completed)
+  local DEAD_LETTER_MS = 30 * 86400000
+  if redis.call('HGET', KEY.uniques, digest) ~= id then return end
+  local ends = now + math.max(RETENTION, has_completed and 0 or DEAD_LETTER_MS)
+  redis.call('HSET', KEY.uniques, last_holder_key(digest), id)
+  redis.call('ZADD', KEY.windows, 'GT', digits(ends), last_holder_key(digest))
+end
+
+-- The field that counts the entries of a task or run in the outbox of replies. -> its key and name
+local function owed_replies(id)
+  if redis.call('EXISTS', KEY.task(id)) == 1 then return KEY.task(id), TASK.replies_owed end
+  return KEY.run(id), RUN.replies_owed
+end
+
+-- Adds a request for a reply to the outbox, or moves it to `due_at`. Its entries retain a task or run.
+-- `id`: the task or run | '' for a request that contains its reply
+local function add_reply(id, request, due_at)
+  local is_new = redis.call('ZADD', KEY.replies, digits(due_at), encode_task_entry(id, request)) == 1
+  if not is_new or id == '' then return end
+  local key, field = owed_replies(id)
+  redis.call('HINCRBY', key, field, 1)
 end
 
 -- Whether a manager archives finished trees, and so wants each run that ends in KEY.archiveDue (archive/lua/watch-ends.lua).
@@ -316,7 +358,20 @@ end
 
 local function finish_run(id)
   local key = KEY.run(id)
-  local run = HMGET(key, RUN.failed, RUN.owner, RUN.watched, RUN.submitted_at, RUN.labels, RUN.awaited)
+  local run = HMGET(
+    key,
+    RUN.failed,
+    RUN.owner,
+    RUN.watched,
+    RUN.submitted_at,
+    RUN.labels,
+    RUN.awaited,
+    RUN.name,
+    RUN.unique,
+    RUN.replaces,
+    RUN.replaced_by,
+    RUN.reply
+  )
   local state = (tonumber(run.failed) or 0) > 0 and 'failed' or 'completed'
   redis.call('HSET', key, RUN.state, state, RUN.finished_at, now)
   policies.run_changed(id, 'ended')
@@ -324,10 +379,21 @@ local function finish_run(id)
   if is_archiving() then redis.call('ZADD', KEY.archiveDue, NOW, id) end
   redis.call('HDEL', KEY.underway, id)
   if run.awaited then awaited_ends[#awaited_ends + 1] = encode_target('run', id) end
+  if run.replaces then lazy.remember_holder(id, run.unique, state == 'completed') end
+  if run.unique and redis.call('HGET', KEY.uniques, run.unique) == id then redis.call('HDEL', KEY.uniques, run.unique) end
+  if run.reply then lazy.add_reply(id, run.reply, now) end
+  if run.name then
+    redis.call('ZADD', KEY.namedEnds, NOW, id)
+    redis.call('ZREMRANGEBYRANK', KEY.namedEnds, 0, -10001)
+  end
   local ms = now - (tonumber(run.submitted_at) or now)
   -- For logs and metrics. The caller may be a CLI command that has neither, so a manager consumes this list. If no
   -- manager is running, the oldest entries are dropped.
   local ending = { run = id, status = state, ms = ms, type = workflow_type(run.labels) }
+  ending.replacedBy = run.replaced_by or nil
+  if run.name then
+    ending.name, ending.labels = run.name, run.labels
+  end
   redis.call('RPUSH', KEY.endings, cjson.encode(ending))
   redis.call('LTRIM', KEY.endings, -10000, -1)
   notify_watchers(id, run.owner, run.watched, '{"kind":"run_ended","run":"' .. id .. '","status":"' .. state .. '"}')

@@ -224,6 +224,12 @@ export const taskEvents = {
     readonly duration_ms: number;
     /** The label `workflow_type` of the run. */
     readonly workflow_type?: string;
+    /** The name of the run. */
+    readonly name?: string;
+    /** The labels of a run that has a name. */
+    readonly labels?: Readonly<Record<string, string>>;
+    /** The newer run that has replaced it. */
+    readonly replaced_by?: string;
   }>({
     level: 'info',
     message: (e) => `run ${e.run} ${e.status} in ${e.duration_ms} ms`,

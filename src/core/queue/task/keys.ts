@@ -29,7 +29,7 @@ export const taskKeys = {
   ),
   open: taskKey(
     'open',
-    'set; what a task waits for: dependency keys, #approval and #order if blocked, task ids, #run:<id> and #approval:<key> if suspended; until the wait ends',
+    'set; what a task waits for: dependency keys, #approval, #order and #replaced if blocked, task ids, #run:<id> and #approval:<key> if suspended; until the wait ends',
   ),
   after: taskKey('after', 'list; rule and key of each dependency as submitted, e.g. "f:build"; with the task'),
   dependents: taskKey(
@@ -57,6 +57,22 @@ export const taskKeys = {
   stopping: key(
     'waiters:#stopping',
     'zset; id and order key of a cancelled task whose handler may still be running -> ms when it loses its locks and its order key',
+  ),
+  replacing: key(
+    'waiters:#replacing',
+    'hash; digest of a unique key -> a replaced task that has not stopped, or empty; until its successors are released',
+  ),
+  replaced: key(
+    (digest: string) => `waiters:#replaced:${digest}`,
+    'hash per unique key; task id or #run:<id> that was replaced -> its root; until the code of its tree has returned',
+  ),
+  successors: key(
+    (digest: string) => `waiters:#successors:${digest}`,
+    'list per unique key; ids of the tasks that wait for the replaced work to stop; until then',
+  ),
+  namedEnds: key(
+    'waiters:#named-ends',
+    'zset; id of a run with a name -> ms when it last ended; with the run, and at most 10,000',
   ),
   merges: key(
     'waiters:#merged',
@@ -200,7 +216,7 @@ export const taskKeys = {
   ),
   uniques: key(
     'uniques',
-    'hash; digest of capability and unique key -> id of the task that holds it; until the task starts or ends, or its window expires',
+    'hash; digest of a unique key -> id of the task or run that holds it, and <digest>^ -> the last holder of a key with `replace`; until the holder starts or ends, or the window expires',
   ),
   windows: key('windows', 'zset; digest of a unique key held for a fixed window -> ms when the window expires'),
   epoch: key(
@@ -265,6 +281,9 @@ export const queueFields = {
   listed_in: usual(text('pl', 'the pick list in which it waits, instead of having a message')),
   tenant: text('tn', 'customer or team it belongs to; a limit serves tenants round-robin'),
   unique: text('uq', 's:<digest> or f:<digest>: the unique key it holds until it starts, or finishes'),
+  replaces: text('rpk', 'digest of the unique key with `replace` of the task or its run'),
+  replaceable: flag('rpa', '1: newer work may replace it or a task above it, and then waits for its handler'),
+  replaced_by: text('rpb', 'the task that has replaced it'),
   body_tail: number('bt', 'for a debounced task: bytes of its body after the parameters'),
   merged: number(
     'mg',
@@ -347,6 +366,14 @@ export const queueRunFields = {
   submitted_at: time('t0', 'ms when it was stored'),
   finished_at: time('t3', 'ms when its last task ended'),
   labels: json('lb', 'JSON of its labels'),
+  name: text('nm', 'its name'),
+  priority: number('p', 'the class of the tasks that state none'),
+  deadline_at: time('d', 'ms after which its tasks are dead'),
+  unique: text('uq', 'digest of the unique key that it holds until it ends'),
+  replaces: flag('rpk', '1: its unique key has `replace`'),
+  replaced_by: text('rpb', 'the run that has replaced it'),
+  reply: text('ry', 'JSON of the request for a reply in its published message'),
+  replies_owed: number('ryn', 'number of its requests in the outbox of replies, which retain it'),
   same_tenant: number('sm', 'how many of its first tasks are known to have the same tenant'),
   never_continues: flag('nc', '1: none of its tasks runs after a dependency has failed'),
   watched: flag('w', '1: instances other than its owner are notified when it ends'),

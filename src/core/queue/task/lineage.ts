@@ -18,6 +18,7 @@ export const INHERITED = [
   'detached_ancestor',
   'labels',
   'budgeted',
+  'replaceable',
   'untrusted',
   'trace_extras',
 ] as const;
@@ -87,6 +88,7 @@ export function originBelow(
     detachedAncestor: message.detached === true ? id : message.detached_ancestor,
     labels: message.labels,
     budgeted: message.budgeted,
+    replaceable: message.replaceable,
     tenant: message.tenant,
     priority: message.priority,
     untrusted: message.untrusted && passedOn(id, message.untrusted),
@@ -108,7 +110,7 @@ export function withDefaults<Spec extends Defaults & { readonly parameters?: unk
 
 /** The fields of a task that `origin` submits with the labels `own`. An inherited label keeps its value. */
 export function inherit(origin: Origin, own: Labels | undefined): Inherited {
-  const { parent, ancestors, detachedAncestor, budgeted, untrusted } = origin;
+  const { parent, ancestors, detachedAncestor, budgeted, replaceable, untrusted } = origin;
   const labels = origin.labels === undefined ? own : { ...own, ...origin.labels };
   return {
     parent,
@@ -117,6 +119,7 @@ export function inherit(origin: Origin, own: Labels | undefined): Inherited {
     detached_ancestor: detachedAncestor,
     labels: labels === undefined || Object.keys(labels).length === 0 ? undefined : labels,
     budgeted,
+    ...(replaceable && { replaceable }),
     untrusted,
     trace_extras: origin.traceExtras,
   };

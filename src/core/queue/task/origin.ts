@@ -46,6 +46,7 @@ export interface Origin {
   readonly detachedAncestor?: string | undefined;
   readonly labels?: Labels | undefined;
   readonly budgeted?: boolean | undefined;
+  readonly replaceable?: true | undefined;
   readonly tenant?: string | undefined;
   readonly priority?: PriorityInput | undefined;
   /** Marks the new tasks; see untrustedFrom(). */
@@ -54,7 +55,7 @@ export interface Origin {
   readonly forTask?: string | undefined;
   /** The submission belongs to work that was accepted earlier, so a full Redis or a cancelled tree does not refuse it. */
   readonly isAccepted?: boolean | undefined;
-  /** Where the outcome of a standalone task goes. Its descendants do not inherit this. */
+  /** Where the outcome of a standalone task or a new run goes. Its descendants do not inherit this. */
   readonly reply?: ReplyRequest | undefined;
   /** Likewise: see source-id.ts. */
   readonly sourceId?: string | undefined;

@@ -114,11 +114,12 @@ local function is_exhausted() return visited >= max or checked >= MAX_CHECKED en
 -- A standalone task has no run state, and no list of members.
 local function members_of(id, run) return run.state and KEY.members(id) end
 
--- By standalone task that read_run has read: whether it has a request for a reply, and one in the outbox.
+-- By id that read_run has read: whether it is a standalone task with a request for a reply, and has one in the outbox.
 local keeps_request, owes_reply = {}, {}
 
 local function read_run(id)
-  local run = HMGET(KEY.run(id), RUN.state, RUN.half_deleted, RUN.failed, RUN.finished_at)
+  local run = HMGET(KEY.run(id), RUN.state, RUN.half_deleted, RUN.failed, RUN.finished_at, RUN.replies_owed, RUN.name)
+  owes_reply[id] = (tonumber(run.replies_owed) or 0) > 0
   if not run.state then
     local task = HMGET(KEY.task(id), TASK.finished_at, TASK.reply, TASK.replies_owed)
     run.finished_at = task.finished_at
@@ -192,6 +193,7 @@ local function delete_run(id, run)
       KEY.reviving(id)
     )
     redis.call('ZREM', KEY.releasing, id)
+    if run.name then redis.call('ZREM', KEY.namedEnds, id) end
     -- Versions before format 1 left the entries of ended runs.
     redis.call('HDEL', KEY.underway, id)
   else

@@ -1,4 +1,5 @@
 // The Redis implementation of store.ts.
+import { inBatches } from '../../../base/in-batches.js';
 import { scanMembers } from '../../../base/redis/scan-members.js';
 import { loadScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
@@ -29,6 +30,14 @@ export function redisUpkeep({ redis, keys, execute }: TaskConnection, hasPostgre
 
     async popFinishedRuns(limit) {
       return ((await execute(scripts.popFinishedRuns, [limit])) as string[]).map((ending) => JSON.parse(ending));
+    },
+
+    async namedEnds(since) {
+      const read = () => redis.zrangebyscore(keys.namedEnds, since, '+inf', 'WITHSCORES');
+      return Array.from(inBatches(await withStoreErrors(read, 'namedEnds'), 2), ([run, at]) => ({
+        run: run!,
+        at: Number(at),
+      }));
     },
 
     async expire(limit) {

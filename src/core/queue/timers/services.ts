@@ -3,6 +3,7 @@
 
 import { type Iteration, repeat, type Service } from '../../../base/async/service.js';
 import { errorRecord } from '../../../base/errors/record.js';
+import { compact } from '../../../base/objects.js';
 import { type PendingWork, type WorkKind, whenPending } from '../../pending-work.js';
 import { attemptTimedOut } from '../attempt/grace.js';
 import type { AttemptEnd } from '../attempt/rules/verdict.js';
@@ -63,8 +64,13 @@ class Timers {
   async announceRuns(signal: AbortSignal): Promise<void> {
     for (let more = true; more && !signal.aborted;) {
       const endings = await this.#deps.tasks.popFinishedRuns(BATCH);
-      for (const { run, status, ms, type } of endings) {
-        const of = type === '' ? {} : { workflow_type: type };
+      for (const { run, status, ms, type, name, labels, replacedBy } of endings) {
+        const of = compact({
+          workflow_type: type || undefined,
+          name,
+          labels: labels && JSON.parse(labels),
+          replaced_by: replacedBy,
+        });
         this.#deps.emitter.emit('run.finished', { run, status, duration_ms: ms, ...of });
       }
       more = endings.length === BATCH;

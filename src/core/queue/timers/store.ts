@@ -37,6 +37,10 @@ export interface EndedRun extends RunOutcome {
   readonly ms: number;
   /** Its label `workflow_type`, or ''. */
   readonly type: string;
+  readonly name?: string;
+  /** With `name`: the JSON of its labels. */
+  readonly labels?: string;
+  readonly replacedBy?: string;
 }
 
 /** Serves the managers' periodic work: delays, timeouts, finished runs and retention. */
@@ -57,6 +61,8 @@ export interface TaskUpkeepStore {
    * once: a run is not returned again if the response is lost.
    */
   popFinishedRuns(limit: number): Promise<readonly EndedRun[]>;
+  /** The runs with a name that have ended at this time or later, each with the time of its last end. */
+  namedEnds(since: number): Promise<readonly { readonly run: string; readonly at: number }[]>;
   /**
    * Deletes finished runs past their retention period, abandoned submissions, and expired unique keys. Resolves to the
    * number of deleted tasks, or to `limit` if more may remain.

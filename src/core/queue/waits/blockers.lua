@@ -10,6 +10,9 @@ local function blockers(id, open, order_key)
       for _, earlier in ipairs(lazy.order.awaited_by(id, order_key)) do
         found[#found + 1] = earlier
       end
+    elseif key == '#replaced' then
+      local awaited = redis.call('HGET', KEY.replacing, redis.call('HGET', KEY.task(id), TASK.replaces) or '')
+      found[#found + 1] = awaited ~= '' and awaited or key
     else
       found[#found + 1] = key == '#approval' and key or join(split(id), key)
     end

@@ -124,6 +124,10 @@ export const runResponse = z.discriminatedUnion('status', [
     status: z.literal('accepted'),
     run: runId,
     tasks: z.array(taskId),
+    deduplicated: z
+      .literal(true)
+      .optional()
+      .meta({ description: 'Nothing was stored, because this run holds the same unique key.' }),
     omitted_tasks: z.int().optional().meta({
       description:
         'The number of tasks, if there are too many to list. `tasks` is then empty, and each id is `<run>.<key>`.',

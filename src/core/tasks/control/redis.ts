@@ -51,6 +51,7 @@ export function redisControl({ execute, batched }: TaskConnection): TaskControlS
 function priorityAnswer(reply: Reply): PriorityAnswer {
   const [outcome, ...rest] = reply as [PriorityAnswer['outcome'], ...Reply[]];
   if (outcome === 'refused') return { outcome, state: rest[0] as string };
+  if (outcome === 'run') return { outcome, previous: rest[0] === '' ? undefined : (Number(rest[0]) as PriorityClass) };
   if (outcome !== 'set') return { outcome };
   const [previous, capability, ready] = rest as [PriorityClass, string, Reply];
   return { outcome, previous, capability, ready: readyTasks(ready) };

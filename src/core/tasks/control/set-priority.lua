@@ -5,6 +5,7 @@
 -- ARGV[4..]: id, class
 -- Reply:
 --   {"set", previous class, capability, {tasks that are now ready}}
+--   {"run", previous class of the run | ''}: the id is that of a run, and tasks that are added to it get the class
 --   {"refused", state}: it is running or has ended
 --   {"unknown"}
 
@@ -12,7 +13,14 @@
 
 local id, class = unpack(ARGV, 4, 5)
 local key, task = KEY.task(id), read_task(id)
-if not task.state or is_open(id) then return { 'unknown' } end
+if not task.state then
+  local run = HMGET(KEY.run(id), RUN.state, RUN.priority)
+  if not run.state or run.state == 'open' then return { 'unknown' } end
+  if run.state ~= 'running' then return { 'refused', run.state } end
+  redis.call('HSET', KEY.run(id), RUN.priority, class)
+  return { 'run', run.priority or '' }
+end
+if is_open(id) then return { 'unknown' } end
 local state, previous = task.state, task.priority
 if state == 'running' or state == 'completed' or state == 'dead' or state == 'cancelled' then
   return { 'refused', state }

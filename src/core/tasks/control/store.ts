@@ -29,6 +29,8 @@ export type PriorityAnswer =
       readonly capability: string;
       readonly ready: readonly ReadyTask[];
     }
+  /** The id is that of a run. Its stored tasks are unchanged, and those that are added get the priority. */
+  | { readonly outcome: 'run'; readonly previous: PriorityClass | undefined }
   /** The task is running or has ended. */
   | { readonly outcome: 'refused'; readonly state: string }
   | { readonly outcome: 'unknown' };

@@ -226,6 +226,11 @@ export function toPastAttempt(text: string): PastAttempt {
 export function toRun(id: string, run: Values<typeof RUN>): Run {
   return {
     id,
+    ...(run.name !== undefined && { name: run.name }),
+    ...(run.priority !== undefined && { priority: PRIORITIES[run.priority]! }),
+    ...(run.deadline_at !== undefined && { deadline_at: iso(run.deadline_at)! }),
+    ...(run.replaces === true && { replaceable: true }),
+    ...(run.replaced_by !== undefined && { replaced_by: run.replaced_by }),
     status: run.state as Run['status'],
     total: run.total!,
     done: run.done!,

@@ -238,7 +238,8 @@ if unique ~= '' and redis.call('HGET', KEY.uniques, unique) == id and not redis.
   -- 's': it holds the key until it starts, 'f': until it finishes.
   local span, digest = decode_unique(task.unique or '')
   local holds_until = task.unique and digest == unique and span
-  if not (holds_until and (waits or (holds_until == 'f' and not over))) then
+  local is_of_run = run_state == 'running' and redis.call('HGET', KEY.run(id), RUN.unique) == unique
+  if not is_of_run and not (holds_until and (waits or (holds_until == 'f' and not over))) then
     redis.call('HDEL', KEY.uniques, unique)
     record_repair('unique')
   end

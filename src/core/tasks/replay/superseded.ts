@@ -1,7 +1,7 @@
 // Decides whether the work of a dead task is still wanted.
 //
 // Invariant: a dead task is superseded if it, or any task above it, has been given up: by a caller that waited for it,
-// by its run, or by its conversation. A caller that has begun to wait has given up unless its records show that it still
+// by its run, by its replacement, or by its conversation. A caller that has begun to wait has given up unless its records show that it still
 // waits, or has failed because of that task. The search ends at a detached task and at compensation, which outlive their
 // trees.
 //
@@ -16,6 +16,7 @@ import { type Clock, sleep } from '../../../base/time/clock.js';
 import type { Superseded, TreePosition } from '../../queue/dead-letters/contract.js';
 import { positionIn } from '../../queue/dead-letters/position.js';
 import type { Premise } from '../../queue/dead-letters/task-store.js';
+import { cancelledText, successorOf } from '../../queue/graph/cancellation/rules.js';
 import { isIdOfKey } from '../../queue/submit/prepare.js';
 import { isRunByManagers } from '../../queue/task/rules/of-managers.js';
 import { hasUndoKey } from '../../queue/task/rules/of-workflow.js';
@@ -53,8 +54,12 @@ class Judgment {
     this.#ancestry = ancestry;
   }
 
-  ofDead(id: string, position: TreePosition | undefined): Promise<Superseded | undefined> {
+  async ofDead(id: string, position: TreePosition | undefined): Promise<Superseded | undefined> {
     this.#dead = id;
+    const { run: root } = splitTaskId(position?.ancestors[0] ?? id);
+    const [covered] = await this.#ancestry.stores.tasks.covered(root, [id]);
+    const by = covered && successorOf(covered.mark);
+    if (by !== undefined) return { by, cause: 'replaced', why: cancelledText(covered!.mark) };
     return this.#above({ id, isStep: position?.step !== undefined, status: 'dead' }, position);
   }
 

@@ -1,14 +1,18 @@
-// Stores a run that another program has published to `muster.submit`, and responds at its `reply_to`.
+// Stores a run that another program has published to `muster.submit`, and responds at its `reply_to`. A publisher
+// that asks for a reply gets only that, when the run has ended or is refused.
 
 import { reportFailure } from '../../../base/async/service.js';
-import { REPLY_HEADER, replyExchange } from '../../../base/bus/names.js';
+import { replyExchange } from '../../../base/bus/names.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
+import { isRanked, rankRefusal } from '../../../base/bus/rank.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
+import { errorRecord } from '../../../base/errors/record.js';
 import { extrasIn } from '../../../base/telemetry/trace-extras.js';
 import type { CoreInstance } from '../../instance.js';
-import { asksForReply } from '../../queue/replies/request.js';
-import type { SubmittedRun } from '../../queue/submit/run.js';
+import { checkedReplyRequest, replyRequestOf } from '../../queue/replies/request.js';
+import type { RunArrival, SubmittedRun } from '../../queue/submit/run.js';
 import type { FromWaitlist } from '../../queue/submit/store.js';
+import { BacklogFull } from '../../queue/task/errors.js';
 import { submitSpan } from '../../spans.js';
 import type { RunSpec } from '../contract.js';
 
@@ -16,29 +20,56 @@ export async function submitPublishedRun(
   instance: CoreInstance,
   spec: RunSpec,
   message: IncomingMessage,
-  { isUncapped, heldUntil }: Omit<FromWaitlist, 'since'> = {},
+  { isUncapped, ...arrival }: Omit<FromWaitlist, 'since'> & RunArrival = {},
 ): Promise<SubmittedRun> {
   const { taskCommands, ports, config } = instance;
-  if (asksForReply(message))
-    throw InvalidInput('The run', `only a single task can ask for its outcome; omit the header ${REPLY_HEADER}`);
+  const reply = checkedReplyRequest(config.MUSTER_PREFIX, message, 'The run');
   const header = message.headers.traceparent;
   const given = spec.traceparent ?? (typeof header === 'string' ? header : undefined);
   // The message id serves as the idempotency key, so that a message that is published twice makes one run.
   const key = spec.idempotency_key ?? (spec.id === undefined ? message.messageId : undefined);
+  if (spec.unique?.replace === true) {
+    if (isRanked(message)) throw rankRefusal('The run', 'its unique key');
+    if ((spec.id ?? key) === undefined)
+      throw InvalidInput(
+        'The run',
+        "with 'unique.replace', give it an id or a message_id, so that a redelivery cannot replace a newer run",
+      );
+  }
   const keyed = key === undefined ? spec : { ...spec, idempotency_key: key };
   const submit = (traceparent: string) => {
-    const origin = { traceparent, traceExtras: extrasIn(message.headers), isAccepted: isUncapped };
-    return taskCommands.submissions.submitRun(keyed, origin, undefined, heldUntil);
+    const origin = { traceparent, traceExtras: extrasIn(message.headers), isAccepted: isUncapped, reply };
+    return taskCommands.submissions.submitRun(keyed, origin, undefined, arrival);
   };
   const about = { run: spec.id, tasks: spec.tasks.length, exchange: message.exchange };
-  const submitted = await (given === undefined ? submitSpan(about, ports.random, submit) : submit(given));
+  return given === undefined ? submitSpan(about, ports.random, submit) : submit(given);
+}
 
-  const { run, tasks } = submitted;
-  const accepted = { status: 'accepted', run, tasks };
+/** For a run whose position among others matters, which it would lose on a waitlist. */
+export function submitInOrder(
+  instance: CoreInstance,
+  spec: RunSpec,
+  message: IncomingMessage,
+  isEarly = false,
+): Promise<SubmittedRun> {
+  return submitPublishedRun(instance, spec, message, { isEarly }).catch((error) => {
+    if (errorRecord(error).code !== BacklogFull.code) throw error;
+    // The first attempt has shown that Redis has room.
+    return submitPublishedRun(instance, spec, message, { isEarly, isUncapped: true });
+  });
+}
+
+export function respondAccepted(instance: CoreInstance, message: IncomingMessage, submitted: SubmittedRun): void {
+  const { tasks } = submitted;
+  const accepted = { status: 'accepted', ...submitted };
   // Omit the task ids of a very large run, or RabbitMQ would refuse the response even though the run is stored.
-  const isLarge = JSON.stringify(tasks).length > config.MUSTER_MAX_PAYLOAD;
-  respond(instance, message, isLarge ? { ...accepted, tasks: [], omitted_tasks: tasks.length } : accepted);
-  return submitted;
+  const isLarge = JSON.stringify(tasks).length > instance.config.MUSTER_MAX_PAYLOAD;
+  respondToRun(instance, message, isLarge ? { ...accepted, tasks: [], omitted_tasks: tasks.length } : accepted);
+}
+
+export function respondToRun(instance: CoreInstance, message: IncomingMessage, body: object): void {
+  if (replyRequestOf(instance.config.MUSTER_PREFIX, message) === undefined)
+    respond(instance, message, body, 'run_response');
 }
 
 /** Publishes a response with the sender's `reply_to` as the routing key. It is dropped if no queue is bound. */
@@ -46,7 +77,7 @@ export function respond(
   { ports, config, emitter }: CoreInstance,
   { replyTo, correlationId, messageId }: IncomingMessage,
   body: object,
-  type = 'run_response',
+  type: string,
 ): void {
   if (replyTo === undefined) return;
   const response = {

@@ -284,13 +284,12 @@ export class Executor {
     if (isExclusive) this.#prolongGrace();
   }
 
-  /** If the task was cancelled, it keeps its slots, locks and order key until the store learns that the handler has returned. */
+  /** If the task was cancelled, it keeps what it holds, and its replacement waits, until the store learns that the handler has returned. */
   #endGrace(): void {
     const { tasks, emitter } = this.#deps;
     const { grant, message } = this.#offered.task;
     const isExclusive = this.#lifetime.lockHolder.hasStoredLocks || graceMsOf(grant, message) !== undefined;
     if (isExclusive) this.#prolongGrace();
-    else if (!this.isWorkflow) return;
     const report = async () => this.attempt.client.instance.closed || tasks.extend(grant.id, grant.token, 0);
     inBackground(emitter, 'end a grace period', this.#lifetime.returned.then(report));
   }

@@ -3,7 +3,13 @@ import { z } from 'zod';
 import { identity, name, taskId } from '../../../base/names.js';
 import { secretName } from '../../../base/process/secrets.js';
 
-export const NOTIFIED_EVENTS = ['approval.requested', 'task.dead', 'breaker.opened', 'budget.spent'] as const;
+export const NOTIFIED_EVENTS = [
+  'approval.requested',
+  'task.dead',
+  'breaker.opened',
+  'budget.spent',
+  'run.finished',
+] as const;
 export type NotifiedEvent = (typeof NOTIFIED_EVENTS)[number];
 
 export const ruleName = name.meta({ description: 'The name of the notification rule.' });
@@ -56,7 +62,7 @@ export const notificationTest = z.strictObject({
 });
 export type NotificationTest = z.infer<typeof notificationTest>;
 
-/** One approval, dead task, breaker or budget, or a group of dead tasks with the same capability and error. */
+/** One approval, dead task, breaker, budget or run, or a group of dead tasks with the same capability and error. */
 const item = z.object({
   title: z.string(),
   detail: z.string().optional(),
@@ -73,6 +79,8 @@ const item = z.object({
   code: z.string().optional(),
   breaker: z.string().optional(),
   root: z.string().optional(),
+  run: z.string().optional(),
+  status: z.string().optional(),
 });
 export type NotifiedItem = z.infer<typeof item>;
 

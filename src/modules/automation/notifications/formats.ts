@@ -10,6 +10,7 @@ const HEADLINES: Readonly<Record<Notification['event'], readonly [one: string, s
   'task.dead': ['task failed permanently', 'tasks failed permanently'],
   'breaker.opened': ['circuit breaker opened', 'circuit breakers opened'],
   'budget.spent': ['budget is spent', 'budgets are spent'],
+  'run.finished': ['run has finished', 'runs have finished'],
   'notification.test': ['test notification', 'test notifications'],
 };
 

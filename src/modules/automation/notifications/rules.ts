@@ -26,7 +26,7 @@ export interface Occurrence {
   readonly mark: string;
   /** ms since 1970. */
   readonly at: number;
-  readonly source: 'inbox' | 'letters' | 'breakers';
+  readonly source: 'inbox' | 'letters' | 'runs' | 'breakers';
   /** Occurrences with the same group share an item. */
   readonly group?: string;
   /** A risk rule may be about to approve it. */
@@ -46,7 +46,7 @@ export function concerns({ spec: { on, filters }, since, floor }: StoredRule, oc
   if (!on.includes(event)) return false;
   // A budget that asks for more is an approval too.
   if (event === 'budget.spent' && source === 'inbox' && on.includes('approval.requested')) return false;
-  if (source !== 'inbox' && at < (source === 'letters' ? floor : since)) return false;
+  if (source !== 'inbox' && at < (source === 'breakers' ? since : floor)) return false;
   const { capability = '' } = item;
   return (filters.capabilities?.includes(capability) ?? true) && !filters.except_capabilities?.includes(capability);
 }
@@ -70,7 +70,7 @@ export function afterScan(
     lastAt[event] = now;
     for (const { mark } of due) added.add(mark);
   }
-  const unreported = fresh.find(({ source, mark }) => source === 'letters' && !added.has(mark));
+  const unreported = fresh.find(({ source, mark }) => (source === 'letters' || source === 'runs') && !added.has(mark));
   const floor = Math.max(rule.floor, Math.min(indexedUntil, unreported?.at ?? indexedUntil));
   const remove = [...marks].filter((mark) => !present.has(mark)).slice(0, MAX_MARKS);
   if (added.size + remove.length === 0 && floor === rule.floor) return undefined;

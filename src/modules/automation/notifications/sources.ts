@@ -13,6 +13,7 @@ import { tenantBudget } from '../../../core/policies/budgets/tenant.js';
 import { dayOf } from '../../../core/policies/costs/rules.js';
 import { NOTIFY_CAPABILITY } from '../../../core/ports/reserved-names.js';
 import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
+import type { Run } from '../../../core/tasks/contract.js';
 import { actionText } from '../../collaboration/sessions/rules.js';
 import type { InboxItem } from '../../views/approvals/contract.js';
 import { actionItems, taskItems } from '../../views/approvals/inbox.js';
@@ -35,6 +36,8 @@ export class Sources {
   readonly #hide: (text: string) => string;
   /** By letterName(). A dead letter never changes, so each is loaded once. */
   #letters = new Map<string, readonly Occurrence[]>();
+  /** Likewise, by the id of a run and the time of its end. */
+  #runs = new Map<string, readonly Occurrence[]>();
 
   constructor(ports: NotificationHost['ports'], hide: (text: string) => string) {
     this.#ports = ports;
@@ -94,6 +97,18 @@ export class Sources {
     return [...this.#letters.values()].flat();
   }
 
+  /** The ends of runs with a name, from this time on. */
+  async runs(since: number): Promise<Occurrence[]> {
+    const { tasks } = this.#ports;
+    const ends = new Map<string, readonly Occurrence[]>();
+    for (const { run, at } of await tasks.namedEnds(since)) {
+      const name = `${run}@${at}`;
+      ends.set(name, this.#runs.get(name) ?? ofRun(await tasks.findRun(run), at).map((one) => this.#finish(one)));
+    }
+    this.#runs = ends;
+    return [...ends.values()].flat();
+  }
+
   /** Newest first. */
   async #listLetters(since: number): Promise<LetterAt[]> {
     for (let limit = this.#letters.size + PAGE; ; limit *= 4) {
@@ -133,6 +148,22 @@ function ofInbox(waiting: InboxItem, now: number, capability?: string, root?: st
     const approval = { ...common, identity: [id, key], isEarly: risk !== undefined && now - at < RISK_GRACE_MS, item };
     return kind === 'budget' ? [approval, { ...approval, event: 'budget.spent', item: { ...item, root } }] : [approval];
   });
+}
+
+/** A run that a replay has reopened is reported at its next end. */
+function ofRun(run: Run | undefined, at: number): Found[] {
+  if (run?.finished_at === undefined) return [];
+  const { id, name = id, status, total, failed, replaced_by: successor } = run;
+  const isReplaced = status === 'failed' && successor !== undefined;
+  const item = {
+    title: `${name}: ${isReplaced ? 'replaced' : status}`,
+    detail: `Tasks: ${total}, of which ${failed} failed or were cancelled.`,
+    page: page('runs', id),
+    command: `muster task show ${id}`,
+    run: id,
+    status,
+  };
+  return [{ event: 'run.finished', source: 'runs', identity: [id, at], at, item }];
 }
 
 function ofLetter({ id, task, run, root = run, capability, error, fingerprint, died_at }: DeadLetter): Found[] {

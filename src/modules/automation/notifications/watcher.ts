@@ -70,14 +70,21 @@ export class Watcher {
     const [rules, now] = await Promise.all([this.#rules(), ports.schedules.now()]);
     const wanting = (...events: NotifiedEvent[]) =>
       rules.map(({ rule }) => rule).filter(({ spec }) => events.some((event) => spec.on.includes(event)));
-    const floors = wanting('task.dead', 'budget.spent').map(({ floor }) => floor);
-    const [approvals, breakers, letters] = await Promise.all([
+    const floorOf = (...events: NotifiedEvent[]) => Math.min(...wanting(...events).map(({ floor }) => floor));
+    const [ofLetters, ofRuns] = [floorOf('task.dead', 'budget.spent'), floorOf('run.finished')];
+    if (Number.isFinite(Math.min(ofLetters, ofRuns))) await this.#trackIndexing(now);
+    const [approvals, breakers, letters, runs] = await Promise.all([
       this.#approvals(rules, now),
       wanting('breaker.opened').length === 0 ? [] : this.#sources.breakers(),
-      floors.length === 0 ? [] : this.#letters(Math.min(...floors), now),
+      Number.isFinite(ofLetters) ? this.#sources.letters(ofLetters) : [],
+      Number.isFinite(ofRuns) ? this.#sources.runs(ofRuns) : [],
     ]);
     await this.#announce(approvals);
-    const scan = { now, occurrences: [...approvals, ...breakers, ...letters], indexedUntil: this.#indexedUntil };
+    const scan = {
+      now,
+      occurrences: [...approvals, ...breakers, ...letters, ...runs],
+      indexedUntil: this.#indexedUntil,
+    };
     for (const rule of rules)
       await this.#report(rule, scan).catch((error) => {
         if (!this.#instance.closed) reportFailure(emitter, LOOP, error);
@@ -113,7 +120,7 @@ export class Watcher {
   }
 
   /** Dead letters reach the index late and out of order, for example after an outage of RabbitMQ. */
-  async #letters(since: number, now: number): Promise<Occurrence[]> {
+  async #trackIndexing(now: number): Promise<void> {
     if (this.#publishedAt !== undefined && now - this.#publishedAt >= INDEXING_MS) {
       this.#indexedUntil = this.#publishedAt;
       this.#publishedAt = undefined;
@@ -122,7 +129,6 @@ export class Watcher {
     if (bus.state !== 'ready') this.#publishedAt = undefined;
     else if (this.#publishedAt === undefined && (await tasks.unpublishedDeadLetters()).length === 0)
       this.#publishedAt = now;
-    return this.#sources.letters(since);
   }
 
   async #announce(found: readonly Occurrence[]): Promise<void> {

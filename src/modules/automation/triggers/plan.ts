@@ -137,7 +137,7 @@ const usableId = (id: string): string | undefined => (id === '' || isGarbled(id)
 
 /** Deliveries with the same key must become work in their order. Without an order key, all have the same. */
 export const orderKeyOf = ({ task }: EventTrigger, arrival: Arrival): string =>
-  textOf(fill(task.order_key, scopeOf(arrival)));
+  textOf(fill(task.order_key ?? (task.unique?.replace === true ? task.unique.key : undefined), scopeOf(arrival)));
 
 const inheritedFrom = ({ type, tenant }: Arrival): string | undefined =>
   tenantPassedOn({ event: type, tenant }, EVENT_NAMES);

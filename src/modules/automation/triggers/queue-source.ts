@@ -18,7 +18,8 @@ const MAX_PREFETCH = 256;
  * A quorum queue puts returned messages behind those that were returned earlier. They keep their order only if the next
  * consumer takes them all, so the prefetch of an ordered trigger never changes.
  */
-export const isOrdered = ({ task, send }: EventTrigger): boolean => task.order_key !== undefined || send !== undefined;
+export const isOrdered = ({ task, send }: EventTrigger): boolean =>
+  task.order_key !== undefined || task.unique?.replace === true || send !== undefined;
 
 /** About one second of the rate limit, so that the rest of a backlog stays ready in its queue. */
 export function prefetchOf(trigger: EventTrigger): number {

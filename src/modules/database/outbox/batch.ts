@@ -161,11 +161,12 @@ function subjectsOf(row: Row): string[] {
   return [`id ${id}`, ...orderedBy({ capability: '', order_key: row.order_key ?? undefined, unique })];
 }
 
-/** The rows that must wait for a deferred one. Its debounce key is in JSON, so its whole capability waits for that. */
+/** The rows that must wait for a deferred one. Its unique key is in JSON, so its whole capability waits for that. */
 function lanesOf(row: Row, code: unknown): string[] {
   const ofKey = typeof row.order_key === 'string' ? [LANES.ofKey(row.order_key)] : [];
   if (isMessage(row)) return ofKey;
   if (typeof row.capability !== 'string') return [LANES.events];
-  const isDebounced = row.options?.unique?.debounce_ms !== undefined && code !== 'ORDER_KEY_FULL';
-  return isDebounced ? [...ofKey, LANES.ofCapability(row.capability)] : ofKey;
+  const { debounce_ms: debounceMs, replace } = row.options?.unique ?? {};
+  const newestWins = (debounceMs !== undefined || replace === true) && code !== 'ORDER_KEY_FULL';
+  return newestWins ? [...ofKey, LANES.ofCapability(row.capability)] : ofKey;
 }

@@ -161,6 +161,10 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
       });
       return found.filter((task) => task !== undefined);
     },
+    // Unique keys are in the first partition.
+    replacements: () => stores[0]!.replacements(),
+    replacedTrees: (digest) => stores[0]!.replacedTrees(digest),
+    releaseSuccessors: (...args) => stores[0]!.releaseSuccessors(...args),
     postponeSweep: async (root) => void (await router.all((store) => store.postponeSweep(root))),
     dueSweeps: (limit) =>
       router.upTo(limit, async (store, some) =>
@@ -218,6 +222,7 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     reserveReplies: (limit) => router.upTo(limit, (store, some) => store.reserveReplies(some)),
     failedReplies: async () => (await router.all((store) => store.failedReplies())).flat(),
     settleReplies: (replies) => router.send(replies, idOf, (store, some) => store.settleReplies(some)),
+    namedEnds: async (since) => (await router.all((store) => store.namedEnds(since))).flat(),
     popFinishedRuns: (limit) => router.upTo(limit, (store, some) => store.popFinishedRuns(some)),
     async expire(limit) {
       return Math.min(limit, sum(await router.available((store) => store.expire(limit))));

@@ -63,7 +63,13 @@ function submissions({ tasks, retention }: RecoveryStores, recovery: Coordinator
       return tasks.submit(task, context, digest, assigns);
     },
     async submitRun(run, context) {
-      if (run.digest !== '' || run.append || run.tasks.some(hasKey) || !recovery.wasOpen(run.run))
+      if (
+        run.digest !== '' ||
+        run.append ||
+        run.unique !== undefined ||
+        run.tasks.some(hasKey) ||
+        !recovery.wasOpen(run.run)
+      )
         await recovery.recall([run.run, context.root || run.run]);
       return tasks.submitRun(run, context);
     },

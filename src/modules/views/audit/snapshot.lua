@@ -145,6 +145,7 @@ for i = 4, #ARGV, 5 do
     unique ~= ''
     and redis.call('HGET', KEY.uniques, unique) == id
     and not redis.call('ZSCORE', KEY.windows, unique)
+    and not (run_state == 'running' and redis.call('HGET', KEY.run(id), RUN.unique) == unique)
   then
     uniques[1] = unique
   end

@@ -56,10 +56,14 @@ async function readPatterns({ tasks: store }: Stores, tasks: readonly TreeTask[]
 
 const runsPattern = ({ capability, step }: TreeTask): boolean => capability === RUN_PATTERN && step !== 'undo';
 
-/** The id of a run may be generated, so a run is named by its type or its first capabilities. */
+/** The id of a run may be generated, so a run without a name is named by its type or its first capabilities. */
 function nameOfRun(root: string, top: readonly TreeTask[], run: Run | undefined): string {
   const names = [...new Set(top.map(({ capability }) => capability))];
-  return run?.labels.workflow_type ?? ((names.length > 3 ? [...names.slice(0, 3), '…'] : names).join(', ') || root);
+  return (
+    run?.name ??
+    run?.labels.workflow_type ??
+    ((names.length > 3 ? [...names.slice(0, 3), '…'] : names).join(', ') || root)
+  );
 }
 
 function stateOf(top: readonly TreeTask[], run: Run | undefined): Execution['state'] {

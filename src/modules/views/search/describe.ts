@@ -31,7 +31,7 @@ export async function describeRoot({ tasks, budgets }: SearchStores, id: string)
   const single = own.find((task) => task.id === id);
   const [first, ending] = await Promise.all([tasks.find((single ?? own[0]!).id), endingOf(tasks, run)]);
   const isPattern = first?.capability === RUN_PATTERN;
-  const name = (isPattern && single !== undefined ? patternNameOf(first) : undefined) ?? nameOf(own);
+  const name = run.name ?? (isPattern && single !== undefined ? patternNameOf(first) : undefined) ?? nameOf(own);
   const summary = summaryOf(isPattern ? Object(first.parameters).input : first?.parameters, {
     ...run.labels,
     tenant: first?.tenant ?? '',

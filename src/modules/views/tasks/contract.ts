@@ -141,6 +141,7 @@ export const WHY_REASONS = [
   'blocked_on_dependencies',
   'blocked_on_approval',
   'blocked_on_order',
+  'blocked_on_replaced',
   'suspended',
   'scheduled',
   'limited',

@@ -13,7 +13,7 @@ import { markOver } from '../../../core/queue/graph/cancellation/members.js';
 import { rootOfTask } from '../../../core/queue/task/lineage.js';
 import { findOrSurvivor } from '../../../core/queue/task/merged.js';
 import { isCompensation } from '../../../core/queue/task/rules/of-workflow.js';
-import { APPROVAL, ORDER } from '../../../core/queue/task/rules/reserved-keys.js';
+import { APPROVAL, ORDER, REPLACED } from '../../../core/queue/task/rules/reserved-keys.js';
 import type { CoreReader } from '../../../core/stores.js';
 import { dataTermsOf, questionsOf } from '../../../core/tasks/approvals/questions.js';
 import { isFinal, type Task } from '../../../core/tasks/contract.js';
@@ -176,6 +176,7 @@ async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<W
     openApproval: isExplained ? undefined : await openApprovalOf(stores, task, fleet.nowMs),
     ...question,
     order: task.waiting_for.includes(ORDER) ? await orderOf(stores, task) : undefined,
+    replaced: task.waiting_for.includes(REPLACED) ? await replacedOf(stores, task) : undefined,
     ...budget,
   };
 }
@@ -234,6 +235,13 @@ async function orderOf({ tasks }: CoreReader, { id, order_key }: Task): Promise<
   const place = await tasks.placeInOrder(id, order_key!);
   const head = place === undefined || place.ahead === 0 ? undefined : await tasks.find(place.head);
   return head && { head: relative(head), ahead: place!.ahead };
+}
+
+async function replacedOf({ tasks }: CoreReader, { id }: Task): Promise<WhySnapshot['replaced']> {
+  const awaited = new Set(Object.values(await tasks.replacements()));
+  const target = (await tasks.waitOf(id, 10))?.targets.find((one) => awaited.has(one));
+  const task = target === undefined ? undefined : await tasks.find(target);
+  return task && { ...relative(task), agent: task.agent };
 }
 
 /** The handler's question for the approver. */

@@ -13,7 +13,7 @@ import { decodeRun, decodeTask } from '../../../queue/deliver/read-message.js';
 import type { FromWaitlist } from '../../../queue/submit/store.js';
 import type { ReadyTask } from '../../../queue/task/store-types.js';
 import type { RunSpec } from '../../../tasks/contract.js';
-import { submitPublishedRun } from '../../../tasks/submit/published-run.js';
+import { respondAccepted, submitPublishedRun } from '../../../tasks/submit/published-run.js';
 import { capsOver } from '../caps.js';
 import { fromWaitlist, queueOf, RUN_HEADER, toWaitlist } from './message.js';
 import { type Original, runWaitlistOf, type Ticket, ticketOf, waitlistOf } from './store.js';
@@ -54,7 +54,7 @@ export function runEntry(run: RunSpec, published: IncomingMessage, since: number
   return { run, ticket: { id: digest, digest, lists }, message, since };
 }
 
-const classOfRun = ({ tasks }: RunSpec): PriorityClass => toClass(tasks[0]!.priority);
+const classOfRun = ({ tasks, priority }: RunSpec): PriorityClass => toClass(tasks[0]!.priority ?? priority);
 
 /** Throws for a message that is not a valid task or run. */
 export function readEntry(instance: CoreInstance, listed: IncomingMessage): Entry {
@@ -117,8 +117,9 @@ export async function admit(
   const since = Math.floor(entry.since);
   if ('run' in entry) {
     const submitted = await submitPublishedRun(instance, entry.run, message, terms);
+    respondAccepted(instance, message, submitted);
     await tasks.changeTicket(ticket, { kind: 'remove' });
-    return submitted.tasks.map((id) => ({ id }));
+    return submitted.deduplicated ? [] : submitted.tasks.map((id) => ({ id }));
   }
   const { task } = entry;
   // Without a ticket, Redis has lost its data, and the original may be gone.

@@ -11,10 +11,10 @@ local function marks_of(root)
   return has_marks[root] and lazy.cancel_marks or nil
 end
 
--- Whether a task must not start. `task`: the result of read_task. A standalone root is not checked, because the caller
--- that marks it also ends it.
+-- Whether a task must not start. `task`: the result of read_task. A standalone root is checked only if it was replaced,
+-- because any other caller that marks it also ends it.
 local function is_stopped(id, task)
-  if not task.root and not task.in_run and not task.parent then return false end
+  if not task.root and not task.in_run and not task.parent and not task.replaced_by then return false end
   local root = task.root or split(id)
   local marks = marks_of(root)
   return marks ~= nil and marks.stops(root, id)
@@ -31,6 +31,16 @@ end
 
 -- The requester in the mark of a task that has missed its deadline. Equals BY_DEADLINE in cancellation/rules.ts.
 local BY_DEADLINE = 'its deadline'
+
+-- Precedes the id of the successor in the mark of replaced work. Equals BY_REPLACEMENT in cancellation/rules.ts.
+local BY_REPLACEMENT = 'its replacement '
+
+local function is_replaced(id, task)
+  local root = task.root or split(id)
+  local marks = marks_of(root)
+  local mark = marks and marks.covering(root, id)
+  return mark and string.find(mark, '^%d+ %d+ %S+ ' .. BY_REPLACEMENT) ~= nil
+end
 
 -- Cancels what a task has started. Call it in the script that ends the task, so that no descendant starts in between.
 -- `task`: the result of read_task. -> its root and the mark | nothing, if it can have no children

@@ -25,6 +25,10 @@ end
 local function time_of(mark) return (decode_mark(mark)) end
 local function top(mark) return mark and select(3, decode_mark(mark)) end
 
+-- By root and task: its own mark, that of its run, whether it is a compensation task, and who else has submitted it.
+-- The tasks of a batch share most of their ancestors.
+local known = {}
+
 -- Stores a mark, and schedules its sweep. -> the mark
 local function add(root, name, size, requester)
   request_sweep(root)
@@ -33,6 +37,7 @@ local function add(root, name, size, requester)
   local at = previous and math.max(now, time_of(previous) + 1) or now
   local mark = encode_mark(at, size, name, requester)
   redis.call('HSET', KEY.cancelled(root), name, mark)
+  known = {}
   return mark
 end
 
@@ -66,9 +71,6 @@ local function is_compensation(id)
   return not body or string.find(body, '"parameters":{"$undo":"', 1, true) ~= nil
 end
 
--- By root and task: its own mark, that of its run, whether it is a compensation task, and who else has submitted it.
--- The tasks of a batch share most of their ancestors.
-local known = {}
 local function marks_at(root, id)
   local name = root .. ' ' .. id
   if not known[name] then

@@ -58,7 +58,7 @@ local function cancel(given)
   end
   record_decision(decision)
   local has_handler = state == 'running' or task.resident ~= nil
-  local is_stopping = has_handler and lazy.grace.begin(id, task)
+  local is_stopping = has_handler and lazy.grace.begin(id, task, task.replaceable or is_replaced(id, task))
   local marked = with_descendants == '1' and { cancel_descendants(id, task, requester) } or {}
   local ready, ended, parents = {}, {}, {}
   end_task(id, ends_as, reason, nil, err, parents, task, nil, is_stopping)

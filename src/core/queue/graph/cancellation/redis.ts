@@ -14,6 +14,7 @@ const scripts = {
   expect: loadScript(FOLDER, 'expect-children'),
   covered: loadScript(FOLDER, 'covered'),
   sweeps: loadScript(FOLDER, 'sweeps'),
+  replacements: loadScript(FOLDER, 'replacements'),
 };
 
 /** The number of tasks or marks per script call. */
@@ -34,6 +35,17 @@ export function taskCancellation({ redis, keys, execute, batched }: TaskConnecti
   const cancel = batched(scripts.cancel);
 
   return {
+    replacements: () => withStoreErrors(() => redis.hgetall(keys.replacing), 'replacements'),
+
+    async replacedTrees(digest) {
+      const stored = await withStoreErrors(() => redis.hgetall(keys.replaced(digest)), 'replacedTrees');
+      return Object.entries(stored).map(([top, root]) => ({ top, root }));
+    },
+
+    async releaseSuccessors(digest, stopped, awaited = '') {
+      return releasedTasks((await execute(scripts.replacements, [digest, awaited, ...stopped])) as Released);
+    },
+
     async cancel(id, how) {
       const error = JSON.stringify(cancelError(id, how));
       const args = [

@@ -9,6 +9,13 @@ const RUN_TOP = '#run:';
 /** The requester in the mark of a task that has missed its deadline. */
 export const BY_DEADLINE = 'its deadline';
 
+/** Precedes the id of the successor in the mark of replaced work. */
+const BY_REPLACEMENT = 'its replacement ';
+
+/** The task or run that has replaced the top of a mark, if that is why it was cancelled. */
+export const successorOf = ({ by }: Pick<CancelMark, 'by'>): string | undefined =>
+  by.startsWith(BY_REPLACEMENT) ? by.slice(BY_REPLACEMENT.length) : undefined;
+
 /** The run that a mark names, or undefined if it names a task. */
 export const runOfTop = (top: string): string | undefined =>
   top.startsWith(RUN_TOP) ? top.slice(RUN_TOP.length) : undefined;
@@ -39,6 +46,8 @@ export const isRefusable = ({ lineage }: NewTask, { owner, isRestored }: SubmitC
 export function cancelledText({ top, by = '' }: Pick<CancelMark, 'top'> & Partial<CancelMark>): string {
   const run = runOfTop(top);
   const what = run === undefined ? `task '${top}'` : `run '${run}'`;
+  const successor = successorOf({ by });
+  if (successor !== undefined) return `${what} was replaced by '${successor}'`;
   return `${what} was cancelled with its descendants${by === '' ? '' : ` by ${by}`}`;
 }
 

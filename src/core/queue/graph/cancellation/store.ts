@@ -58,7 +58,21 @@ export interface Sweep {
   readonly until: number;
 }
 
+/** Work that has lost its unique key to a newer submission, and may still be running. */
+export interface ReplacedTree {
+  readonly top: string;
+  readonly root: string;
+}
+
 export interface CancellationStore {
+  /** By digest of a unique key with replaced work: a task of that work that had not stopped at the last check, or ''. */
+  replacements(): Promise<Readonly<Record<string, string>>>;
+  replacedTrees(digest: string): Promise<readonly ReplacedTree[]>;
+  /**
+   * Records that the trees with these tops have stopped, and that `awaited` has not. If no tree is left, releases the
+   * tasks that wait for them. With `more`, call it again.
+   */
+  releaseSuccessors(digest: string, stopped: readonly string[], awaited?: string): Promise<SettleAnswer>;
   cancel(id: string, how: CancelOptions): Promise<CancelAnswer>;
   /** Call before a child is submitted for a task that has never run. */
   expectChildren(id: string): Promise<void>;

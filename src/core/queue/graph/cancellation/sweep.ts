@@ -11,8 +11,8 @@ import type { TaskBackup } from '../../task/backup.js';
 import { TaskNotFound } from '../../task/errors.js';
 import type { QueueStore } from '../../task/store.js';
 import { membersOf } from './members.js';
-import { cancelledText, cancelOrder, exemptTask, isNamed, runOfTop } from './rules.js';
-import type { CancelMark, CoveredTask, Marked, Sweep } from './store.js';
+import { cancelledText, cancelOrder, exemptTask, isNamed, runOfTop, successorOf } from './rules.js';
+import type { CancelMark, CoveredTask, Marked, ReplacedTree, Sweep } from './store.js';
 import { type FindUndoable, runningUndoable } from './undoable.js';
 
 export interface Cancelled {
@@ -83,6 +83,13 @@ export class TreeCanceller {
     return { cancelled, descendants: ended.length - cancelled };
   }
 
+  /** Cancels replaced work, whose mark is stored. Resolves to all covered tasks of its root, as they are afterwards. */
+  async cancelReplaced({ root, top }: ReplacedTree): Promise<readonly CoveredTask[]> {
+    const [first] = await this.#sweep(root, [{ top }]);
+    if (first !== undefined) this.#announce({ root, mark: first.mark });
+    return (await this.#covered(root, await this.#named(root, [{ top }]), true)).covered;
+  }
+
   /** Carries out a sweep that a manager has reserved. The marks are kept as long as a task that they cover. */
   async finish(sweep: Sweep): Promise<void> {
     const { tasks } = this.#deps;
@@ -127,7 +134,7 @@ export class TreeCanceller {
   }
 
   /** Resolves to the tasks that it cancelled. */
-  async #sweep(root: string, marks: readonly CancelMark[]): Promise<readonly CoveredTask[]> {
+  async #sweep(root: string, marks: readonly Pick<CancelMark, 'top'>[]): Promise<readonly CoveredTask[]> {
     const named = await this.#named(root, marks);
     const ended: (readonly CoveredTask[])[] = [];
     for (const each of await this.#spread(root, named)) {
@@ -139,7 +146,7 @@ export class TreeCanceller {
   }
 
   /** The tasks that the marks name. They need not be in the index of the root. */
-  async #named(root: string, marks: readonly CancelMark[]): Promise<readonly CoveredTask[]> {
+  async #named(root: string, marks: readonly Pick<CancelMark, 'top'>[]): Promise<readonly CoveredTask[]> {
     const { tasks } = this.#deps;
     const ids = await waitForAll(
       marks.map(async ({ top }) => {
@@ -196,8 +203,14 @@ export class TreeCanceller {
   async #cancel(task: CoveredTask): Promise<boolean> {
     const { id, mark } = task;
     const { end } = this.#deps;
+    const isReplaced = successorOf(mark) !== undefined;
     const answer = isNamed(task)
-      ? end(id, 'cancelled_by_request', undefined, mark.by || undefined)
+      ? end(
+          id,
+          isReplaced ? 'replaced' : 'cancelled_by_request',
+          isReplaced ? `The ${cancelledText(mark)}.` : undefined,
+          mark.by || undefined,
+        )
       : end(id, 'tree_cancelled', `Its tree is cancelled: ${cancelledText(mark)}.`);
     try {
       return await answer;

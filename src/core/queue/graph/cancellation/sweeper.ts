@@ -1,4 +1,4 @@
-// The manager service that finishes the sweeps of cancelled trees, and deletes marks that no longer cover a task.
+// The manager service that finishes the sweeps of cancelled and replaced trees, and deletes marks that cover no task.
 
 import { repeat, type Service } from '../../../../base/async/service.js';
 import { waitForAll } from '../../../../base/async/wait-for-all.js';
@@ -10,7 +10,9 @@ const BATCH = 10;
 
 export function treeSweeper(instance: CoreInstance): Service {
   const { ports, emitter } = instance;
-  const sweep = (signal: AbortSignal): Promise<void> => sweepTrees(instance, signal);
+  const sweep = async (signal: AbortSignal): Promise<void> => {
+    await waitForAll([sweepTrees(instance, signal), instance.taskCommands.replacements.advanceAll()]);
+  };
   const iteration = whenPending(ports.pendingWork, 'sweeps', sweep);
   return repeat('cancelled trees', iteration, { clock: ports.clock, emitter, everyMs: INTERVAL_MS });
 }

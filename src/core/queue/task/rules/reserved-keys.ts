@@ -29,6 +29,8 @@ export const APPROVAL = '#approval';
 export const HISTORY_APPROVAL = '#history:';
 /** Represents the earlier tasks of its order key in a blocked task's list of wait targets. */
 export const ORDER = '#order';
+/** Represents the work that a blocked task or its run has replaced, and that has not stopped. */
+export const REPLACED = '#replaced';
 /** The prefix of the effect that records a refused approval. */
 export const REFUSAL = '#refusal';
 /** The target of a wait for an event: '#event:<name>'. Format 1 also stores the event as an effect under this key. */

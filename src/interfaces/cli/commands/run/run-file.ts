@@ -2,7 +2,9 @@
 
 import { isSwarmFile, patternOfSwarm } from '../../../../base/wire/swarm.js';
 import { validateRunSpec } from '../../../../core/queue/submit/prepare.js';
+import type { RunOptions } from '../../../../core/tasks/client.js';
 import type { RunSpec } from '../../../../core/tasks/contract.js';
+import { runFields } from '../../../../core/tasks/option-fields.js';
 import { checkPattern } from '../../../../modules/automation/patterns/check.js';
 import type { Pattern } from '../../../../modules/automation/patterns/contract.js';
 import { type ReadDocument, readDocument } from '../../input/read-document.js';
@@ -14,7 +16,7 @@ export function readRunFile(file: string): ReadDocument<RunSpec | Pattern> {
     (value) =>
       isSwarmFile(value)
         ? checkPattern(patternOfSwarm(value))
-        : validateRunSpec(Array.isArray(value) ? { tasks: value } : value),
+        : validateRunSpec(runFields((Array.isArray(value) ? { tasks: value } : value) as RunOptions)),
     (value, path) => (Array.isArray(value) && path[0] === 'tasks' ? path.slice(1) : path),
   );
 }

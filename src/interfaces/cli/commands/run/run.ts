@@ -26,6 +26,7 @@ export async function run(output: Output, [file]: Args, options: Options): Promi
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
   return withStartingClient(output, options, async (client) => {
     const accepted = await client.run(spec);
+    if (accepted.deduplicated) output.note(`Nothing was stored, since run ${accepted.id} has this unique key.`);
     await warnIfNoAgent(
       output,
       client,
@@ -68,6 +69,7 @@ export function runText(state: Run | undefined, tasks: readonly Task[]): string[
       ? []
       : [
           `run ${state.id}  ${painted(state.status)}  ${state.done} of ${state.total} tasks finished, ${state.failed} failed`,
+          ...termsText(state),
           '',
         ];
   // Failed tasks come first.
@@ -87,6 +89,12 @@ export function runText(state: Run | undefined, tasks: readonly Task[]): string[
     ...table(['task', 'capability', 'state', 'attempt', 'reason'], rows),
     ...(left > 0 ? [`and ${left} more`] : []),
   ];
+}
+
+function termsText({ name, priority, deadline_at: deadline, replaced_by: successor }: Run): string[] {
+  const terms = [name, priority, deadline && `deadline ${deadline}`, successor && `replaced by ${successor}`];
+  const line = terms.filter((term) => term !== undefined).join('  ');
+  return line === '' ? [] : [line];
 }
 
 function rank(task: Task): number {

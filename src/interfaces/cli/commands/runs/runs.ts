@@ -45,8 +45,11 @@ export async function runs(output: Output, _words: Args, options: Options): Prom
   });
 }
 
-function row({ id, status, total, done, failed, duration_ms, submitted_at, capability, labels }: ListedRun): string[] {
-  const about = `${capability ?? ''} ${labelsText(labels)}`.trim();
+function row(listed: ListedRun): string[] {
+  const { id, status, total, done, failed, duration_ms, submitted_at, name, capability, labels, replaced_by } = listed;
+  const about = [name ?? capability, labelsText(labels), replaced_by && `(replaced by ${replaced_by})`]
+    .filter(Boolean)
+    .join(' ');
   const tasks = done === total ? String(total) : `${done} of ${total}`;
   return [id, painted(status), tasks, String(failed), formatDuration(duration_ms), submitted_at, about];
 }

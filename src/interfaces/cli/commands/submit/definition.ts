@@ -19,6 +19,7 @@ export function registerSubmit(program: Command): void {
       '--unique-for <span>',
       'how long the key stays unique: until_started, until_finished (default), or a duration',
     )
+    .option('--unique-replace', 'with --unique: cancel the task that has the key, and start when it has stopped')
     .option('--debounce <duration>', 'with --unique: start this long after the latest submission, with its input')
     .option('--max-wait <duration>', 'with --debounce: the maximum delay after the first submission')
     .option('--order-key <key>', 'run after all earlier tasks with this key have finished')

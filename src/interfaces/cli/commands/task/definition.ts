@@ -98,11 +98,11 @@ export function registerTasks(program: Command): void {
   task
     .command('cancel')
     .use(asRepair)
-    .argument('[id]', 'a task; omit it to select by filter')
+    .argument('[id]', 'a task or a run; omit it to select by filter')
     .description(
-      'cancel a task, or all that match a filter, with their descendants; dependents follow their failure rules',
+      'cancel a task, a run, or all that match a filter, with their descendants; dependents follow their failure rules',
     )
-    .option('--tree', 'accept the id of a run too, and succeed if the task has finished')
+    .option('--tree', 'succeed if the task has finished')
     .option('--run', 'cancel all unfinished tasks of its run, and their descendants')
     .runs(() => import('./repair.js'), 'taskCancel');
   task
@@ -120,9 +120,9 @@ export function registerTasks(program: Command): void {
     .runs(() => import('./repair.js'), 'taskRunNow');
   task
     .command('priority')
-    .argument('<id>', 'a task')
+    .argument('<id>', 'a task or a run')
     .argument('<priority>', 'P0 to P3, critical, high, medium, low, or 1 to 10')
-    .description('change the priority of a task that has not started or is between attempts')
+    .description('change the priority of a task that has not started or is between attempts, or of a whole run')
     .runs(module, 'taskPriority');
   task
     .command('approve')

@@ -20,13 +20,15 @@ import { cancelById } from './task.js';
 const MAX_COUNT = 10_000_000;
 
 export const taskCancel: Action = async (output, [id], options) => {
+  // An id needs no confirmation, so --yes alone changes nothing about it.
+  const isConfirmedRepair = options.yes !== undefined && options.run === true;
   const isRepair =
-    hasFilter(options) || (options.dryRun ?? options.yes ?? options.limit ?? options.reason) !== undefined;
+    hasFilter(options) || isConfirmedRepair || (options.dryRun ?? options.limit ?? options.reason) !== undefined;
   if (id !== undefined && !isRepair) return cancelById(output, id, options);
   if (options.tree === true)
     throw InvalidInput('--tree', 'it takes an id and no other option; to filter within a tree, use --root ID');
   if ((id !== undefined) !== (options.run === true))
-    throw InvalidInput('The id', 'give it alone, or as --run ID beside filters, --dry-run, --yes, --limit or --reason');
+    throw InvalidInput('The id', 'give it alone, or as --run ID beside filters, --dry-run, --limit or --reason');
   return repair(output, cancelTasks, { ...options, run: id }, 'cancelled');
 };
 

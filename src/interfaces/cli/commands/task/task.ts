@@ -2,7 +2,6 @@
 
 import type { StoreReader } from '../../../../app/stores.js';
 import { describeError } from '../../../../base/errors/describe.js';
-import { InvalidInput } from '../../../../base/errors/errors.js';
 import { propertyOf } from '../../../../base/errors/record.js';
 import { inBatches } from '../../../../base/in-batches.js';
 import { TASK_ID_PATTERN } from '../../../../base/names.js';
@@ -268,14 +267,13 @@ export async function cancelById(output: Output, word: string, options: Options)
   const id = readTaskId(word);
   return withClient(async (client) => {
     const isWholeRun = await isRun(client, id);
-    if (options.run === true || (options.tree === true && isWholeRun)) {
+    if (options.run === true || isWholeRun) {
       const run = id.split('.', 1)[0]!;
       const answer = await perform(cancelRun, cliCaller(client), { run_id: run });
       const others = answer.descendants === undefined ? '' : `, and ${count(answer.descendants, 'descendant')}`;
       output.result(answer, () => `${answer.cancelled} tasks of run ${run} cancelled${others}`);
       return EXITS.ok.code;
     }
-    if (isWholeRun) throw InvalidInput('The id', `'${id}' is a run of several tasks; add --run to cancel all of them`);
     try {
       return reportCancelled(
         output,

@@ -51,6 +51,7 @@ export function registerTriggers(program: Command): void {
       '--unique-for <span>',
       'how long the key stays unique: until_started, until_finished (default), or a duration',
     )
+    .option('--unique-replace', 'with --unique: cancel the task that has the key, and start when it has stopped')
     .option('--debounce <duration>', 'with --unique: start this long after the latest delivery, with its input')
     .option('--max-wait <duration>', 'with --debounce: the maximum delay after the first delivery')
     .option('--most-per-hour <count>', 'stop the trigger after this many tasks in an hour (default: 3)')

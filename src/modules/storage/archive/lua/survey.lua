@@ -6,7 +6,7 @@
 
 -- -> nil: the run is not stored | its record, in which `finished_at` is false if it is unfinished
 local function read_run(id)
-  local run = HMGET(KEY.run(id), RUN.state, RUN.finished_at, RUN.total, RUN.half_deleted)
+  local run = HMGET(KEY.run(id), RUN.state, RUN.finished_at, RUN.total, RUN.half_deleted, RUN.replies_owed)
   if run.state then return run end
   local task = HMGET(KEY.task(id), TASK.state, TASK.finished_at, TASK.retired_by, TASK.replies_owed)
   return task.state and task or nil

@@ -6,7 +6,7 @@ import { LOCKS_PLACE, readUses } from '../../../../core/policies/limits/uses.js'
 import { waitQueueName } from '../../../../core/policies/limits/wait-queue-name.js';
 import { DISPATCH_MS, isConfirmed } from '../../../../core/queue/deliver/rules/outbox.js';
 import { ORDER_FAULTS } from '../../../../core/queue/submit/rules/order.js';
-import { APPROVAL, ORDER } from '../../../../core/queue/task/rules/reserved-keys.js';
+import { APPROVAL, ORDER, REPLACED } from '../../../../core/queue/task/rules/reserved-keys.js';
 import { isFinal } from '../../../../core/tasks/contract.js';
 import type { DependencySnapshot, RecordSnapshot, TaskSnapshot } from '../store.js';
 import { type Finding, INVARIANTS, type MainPlace, type Repair, RULES, type RuleName } from './invariants.js';
@@ -168,7 +168,7 @@ function checkDependencies(seen: TaskSnapshot, { state }: RecordSnapshot): Findi
   // While a run is being submitted, not all of its tasks are stored.
   if (state !== 'blocked' || seen.run === 'open') return [];
   return seen.edges.flatMap((edge: DependencySnapshot) => {
-    if (edge.key === APPROVAL || edge.key === ORDER) return [];
+    if (edge.key === APPROVAL || edge.key === ORDER || edge.key === REPLACED) return [];
     if (edge.state === undefined) {
       const next = `muster task cancel ${seen.id}`;
       return [found(seen, 'dependency', `it waits for '${edge.key}', which is not stored`, { next })];

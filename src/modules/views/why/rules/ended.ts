@@ -104,6 +104,8 @@ const REASONS: Readonly<Record<TaskReason, (snapshot: StoredTaskSnapshot) => str
   dependency_cancelled: (snapshot) => failedWith(snapshot, 'it depends on'),
   dependency_skipped: (snapshot) => failedWith(snapshot, 'it was skipped because of'),
   refused: (snapshot) => errorText(snapshot, snapshot.task.error?.message ?? 'its approval was refused'),
+  replaced: ({ mark }) =>
+    mark === undefined ? 'a newer submission with its unique key has replaced it' : cancelledText(mark),
   tree_cancelled: (snapshot) =>
     `${snapshot.mark === undefined ? 'an ancestor was cancelled with its descendants' : cancelledText(snapshot.mark)}${whileWaiting(snapshot)}`,
   cancelled_by_request: (snapshot) =>

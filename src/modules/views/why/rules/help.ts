@@ -65,6 +65,7 @@ const HELP: Readonly<Partial<Record<WhyReason, (snapshot: StoredTaskSnapshot) =>
   blocked_on_dependencies: ({ dependencies: [first] }) =>
     first === undefined ? {} : { hint: `muster task why ${first.id}` },
   blocked_on_approval: ({ task }) => approve({ task: task.id, key: APPROVAL }),
+  blocked_on_replaced: ({ replaced }) => (replaced === undefined ? {} : { hint: `muster task why ${replaced.id}` }),
   blocked_on_order: ({ order }) => (order === undefined ? {} : { hint: `muster task why ${order.head.id}` }),
   suspended: helpSuspended,
   limited: helpLimited,

@@ -89,6 +89,8 @@ export interface WhySnapshot {
   readonly origin?: Relative;
   /** A replay of `origin` alone would fail in the same way. */
   readonly originNeedsRemedy?: boolean;
+  /** For a task that waits for the work that it has replaced: a task of that work that has not stopped. */
+  readonly replaced?: (Relative & { readonly agent: string | undefined }) | undefined;
   /** For a task that waits for its turn: the head of its order key, and the number of tasks ahead. */
   readonly order?: { readonly head: Relative; readonly ahead: number } | undefined;
   /** For a limited task: its limit, and its position in the wait queue. */

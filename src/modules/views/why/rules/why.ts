@@ -8,7 +8,7 @@ import { count, endSentence, list, shorten } from '../../../../base/wording.js';
 import { CHANGED_CODE_ERRORS, OUTAGE_WAIT, RATE_LIMIT_WAIT } from '../../../../core/queue/attempt/rules/verdict.js';
 import { cancelledText } from '../../../../core/queue/graph/cancellation/rules.js';
 import { RESUMED, undoneBy } from '../../../../core/queue/task/rules/of-workflow.js';
-import { APPROVAL, ORDER } from '../../../../core/queue/task/rules/reserved-keys.js';
+import { APPROVAL, ORDER, REPLACED } from '../../../../core/queue/task/rules/reserved-keys.js';
 import { chainText, UNTRUSTED_APPROVAL } from '../../../../core/queue/task/untrusted/rules.js';
 import { STALL_ADVICE } from '../../../../core/registry/stalls.js';
 import { approveCommand } from '../../../../core/tasks/approvals/command.js';
@@ -23,6 +23,7 @@ import { eventCommand, helpFor, inboxCommand } from './help.js';
 import { explainLimited } from './limited.js';
 import { explainOrdered } from './ordered.js';
 import { explainQueued } from './queued.js';
+import { explainReplacing } from './replacing.js';
 import {
   commandText,
   durationSince,
@@ -150,6 +151,7 @@ function explain(snapshot: StoredTaskSnapshot): Explained {
 function explainBlocked(snapshot: StoredTaskSnapshot): Explained {
   const { task, dependencies, nowMs } = snapshot;
   const waited = durationSince(task.submitted_at, nowMs);
+  if (task.waiting_for.includes(REPLACED)) return explainReplacing(snapshot);
   const keys = task.waiting_for.filter((key) => key !== APPROVAL && key !== ORDER);
   const approval = task.waiting_for.includes(APPROVAL);
   const isBehind = task.waiting_for.includes(ORDER);
