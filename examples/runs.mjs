@@ -19,7 +19,7 @@ const run = await client.run({
     { key: 'bundle', capability: 'bundle', parameters: { ref: 'main' } },
     { key: 'types', capability: 'check', parameters: { of: 'types' }, after: ['bundle'] },
     { key: 'licences', capability: 'check', parameters: { of: 'licences' }, after: ['bundle'] },
-    { key: 'report', capability: 'report', after: ['types', 'licences'], on_failure: 'continue' },
+    { key: 'report', capability: 'report', after: ['types', 'licences'], onFailure: 'continue' },
   ],
 });
 console.log(`the report: ${await client.result(`${run.id}.report`)}`);

@@ -8,7 +8,7 @@ from typing import Any
 import httpx
 import pytest
 
-from muster import Agent, Breaker, Retry, TaskOptions, Unique
+from muster import Agent, Breaker, Retry, TaskCancelled, TaskOptions, Unique
 from muster._options import task_body
 from muster.testing import World
 
@@ -86,13 +86,32 @@ def test_the_options_of_a_task(document: Any) -> None:
         deadline=2,
         parent="a",
         detached=True,
-        unique=Unique("a", hold=1, debounce=1, max_wait=2),
+        unique=Unique("a", hold=1, debounce=1, max_wait=2, replace=True),
     )
     assert options.keys() == TaskOptions.__annotations__.keys()
     known, offered = declared(body_of(document, "/api/v1/tasks"), document), sent(task_body("echo", 1, options))
     offered |= sent(task_body("echo", 1, TaskOptions(not_before=datetime.now(), deadline=datetime.now())))
     assert offered - known == set()
     assert known - offered == OMITTED_FOR_TASKS.keys()
+
+
+def test_a_run_and_its_tasks_take_the_options_of_submit(muster_world: World) -> None:
+    client = muster_world.client
+    scan = {"key": "scan", "capability": "idle", "timeout": 1.5, "retry": Retry(max_attempts=7)}
+    as_fields = {"key": "pr", "capability": "idle", "after": ["scan"], "retry": {"max_attempts": 5}}
+    first = client.submit_run([scan, as_fields], name="Upgrade", priority="P1", deadline=600, unique="mobile")
+    assert client.submit_run([scan], unique="mobile") == first
+    stored = [httpx.get(f"{muster_world.url}/api/v1/tasks/{id}", trust_env=False).json() for id in first.values()]
+    assert [(task["priority"], task["max_attempts"]) for task in stored] == [("P1", 7), ("P1", 5)]
+    assert stored[0]["constraints"] == {"timeout": 1.5}
+    assert "deadline_at" in stored[1]
+
+    second = client.submit_run([scan], unique=Unique("mobile", replace=True))
+    with pytest.raises(TaskCancelled):
+        client.result(first["scan"])
+    run = second["scan"].partition(".")[0]
+    assert client.set_priority(run, "P0") == "P2"
+    assert client.cancel(run)
 
 
 @pytest.mark.parametrize("decorator", ["capability", "workflow"])

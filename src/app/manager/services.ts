@@ -28,6 +28,7 @@ import { settleFor, settleForDeps } from '../../core/tasks/on-behalf/settle.js';
 import { owedCallbackWorker } from '../../core/tasks/owed-callbacks.js';
 import { taskIndexer } from '../../core/tasks/recovery/indexer.js';
 import { rewindWatch } from '../../core/tasks/recovery/rewind.js';
+import { readRunReply } from '../../core/tasks/submit/run-reply.js';
 import { workflowKeeper } from '../../core/workflows/histories/keeper.js';
 import { unreadMessageWorker } from '../../core/workflows/histories/unread-messages.js';
 import { versionWatch } from '../../core/workflows/mismatches/version-watch.js';
@@ -113,7 +114,9 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     routingTuner(instance),
     releaseKeeper(instance),
     letterPublisher(instance),
-    replySender(instance, renderReply),
+    replySender(instance, renderReply, (id) =>
+      readRunReply(instance.ports.tasks, id, instance.config.MUSTER_MAX_PAYLOAD),
+    ),
     replayRunner(instance),
     indexSyncOf(instance).service(),
     successRecorder(instance),

@@ -11,6 +11,7 @@ import { Chance, playRandom } from '../../support/task-commands.js';
 import { type EmbeddedTasks, embeddedTasks, type TaskModel, type TaskRecord } from '../../support/task-model.js';
 import { aContext, aTask, DIE } from '../../support/task-stage.js';
 import { TRANSITIONS } from '../../support/task-states.js';
+import { playReplacements } from './replacing-model.js';
 
 describe('the state transition table', () => {
   const isAllowed = (from: StoredState, to: StoredState) => (TRANSITIONS[from] as readonly string[]).includes(to);
@@ -202,6 +203,16 @@ describe('at the end', () => {
         );
       }),
       { numRuns: caseCount(100) },
+    );
+  });
+
+  it('only the newest of the runs that replace each other has started tasks, whoever crashes', async () => {
+    await fc.assert(
+      fc.property(seeds, async ([shape, size, order]) => {
+        const chance = new Chance(shape);
+        await playReplacements(new Chance(order), () => randomRun(chance, 1 + (size % 6), RULES), 40);
+      }),
+      { numRuns: caseCount(25) },
     );
   });
 

@@ -43,6 +43,18 @@ it('counts the tasks of a run and their descendants separately', async () => {
   expect(document).toEqual({ run: id, cancelled: 1, descendants: 3 });
 });
 
+it('names a run, changes its priority and cancels it by its id', async () => {
+  const env = environmentOf(w);
+  const { id } = await w.client.run({
+    name: 'Upgrade mobile',
+    tasks: [{ capability: 'idle' }, { capability: 'idle' }],
+  });
+  expect((await muster(['runs'], env)).out).toContain('Upgrade mobile');
+  expect((await muster(['task', 'priority', id, 'P0'], env)).out).toBe(`${id} is P0; it was P2\n`);
+  expect((await muster(['task', 'show', id], env)).out).toContain('Upgrade mobile  P0');
+  expect((await json(['task', 'cancel', id, '--yes'], env)).document).toEqual({ run: id, cancelled: 2 });
+});
+
 it('cancels a workflow with its tasks, and lets its compensation run', async () => {
   const [env, id] = [environmentOf(w), await started()];
   const { document } = await json(['workflow', 'cancel', id], env);

@@ -13,7 +13,6 @@ import { brokerUserOf, isAgentUser } from '../../access/identity.js';
 import type { Emitter } from '../../emitter.js';
 import type { CoreInstance } from '../../instance.js';
 import { WORK_POLL_MS, whenPending } from '../../pending-work.js';
-import { type BuiltReply, readRunReply } from '../../tasks/submit/run-reply.js';
 import { ReplyUnavailable } from '../task/errors.js';
 import { addressOfDestination, destinationProblem } from './destinations.js';
 import { refusalOf } from './owe.js';
@@ -30,6 +29,9 @@ export type RenderReply = (
   reply: object,
 ) => { readonly body: string; readonly contentType: string };
 
+/** Builds the reply to a run. Resolves to undefined while the run is unfinished. */
+export type ReadRunReply = (id: string) => Promise<Pick<ReservedReply, 'outcome' | 'traceparent'> | undefined>;
+
 interface ReplySenderDeps {
   readonly bus: Bus;
   readonly tasks: ReplyStore;
@@ -39,17 +41,20 @@ interface ReplySenderDeps {
   readonly isForwarder: (login: string) => boolean;
   readonly render: RenderReply;
   readonly whyNotGranted: (destination: string) => Promise<string | undefined>;
-  readonly readRun: (id: string) => Promise<BuiltReply | undefined>;
+  readonly readRun: ReadRunReply;
 }
 
 /** Runs on every manager. */
-export function replySender({ ports, emitter, config }: CoreInstance, render: RenderReply): Service {
+export function replySender(
+  { ports, emitter, config }: CoreInstance,
+  render: RenderReply,
+  readRun: ReadRunReply,
+): Service {
   const { MUSTER_PREFIX: prefix } = config;
   // Without identities, Muster's processes send no user_id.
   const own = config.MUSTER_IDENTITY === 'off' ? '' : decodeURIComponent(brokerUserOf(config.AMQP_URL) ?? 'guest');
   const isForwarder = (login: string): boolean => login === own || isAgentUser(prefix, login);
   const whyNotGranted = (destination: string) => destinationProblem({ ports, config }, destination);
-  const readRun = (id: string) => readRunReply(ports.tasks, id, config.MUSTER_MAX_PAYLOAD);
   const deps = { bus: ports.bus, tasks: ports.tasks, emitter, prefix, isForwarder, render, whyNotGranted, readRun };
   const turn = async (signal: AbortSignal): Promise<void> => {
     while (await sendDueReplies(deps)) if (signal.aborted) return;

@@ -380,11 +380,15 @@ local function finish_run(id)
   redis.call('HDEL', KEY.underway, id)
   if run.awaited then awaited_ends[#awaited_ends + 1] = encode_target('run', id) end
   if run.replaces then lazy.remember_holder(id, run.unique, state == 'completed') end
-  if run.unique and redis.call('HGET', KEY.uniques, run.unique) == id then redis.call('HDEL', KEY.uniques, run.unique) end
+  if run.unique and redis.call('HGET', KEY.uniques, run.unique) == id then
+    redis.call('HDEL', KEY.uniques, run.unique)
+  end
   if run.reply then lazy.add_reply(id, run.reply, now) end
   if run.name then
     redis.call('ZADD', KEY.namedEnds, NOW, id)
-    redis.call('ZREMRANGEBYRANK', KEY.namedEnds, 0, -10001)
+    -- Retention removes the entry of a run, but the archive does not.
+    local surplus = redis.call('ZRANGE', KEY.namedEnds, -10001, -10001)[1]
+    if surplus then redis.call('ZREM', KEY.namedEnds, surplus) end
   end
   local ms = now - (tonumber(run.submitted_at) or now)
   -- For logs and metrics. The caller may be a CLI command that has neither, so a manager consumes this list. If no

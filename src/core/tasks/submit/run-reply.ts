@@ -2,19 +2,15 @@
 
 import { clip } from '../../../base/clip.js';
 import type { RunReply } from '../../queue/replies/contract.js';
+import type { ReadRunReply } from '../../queue/replies/sender.js';
 import type { TaskStore } from '../../stores.js';
 import { isFinal } from '../contract.js';
 import { eachTask } from '../views/list.js';
 
 const MAX_MESSAGE = 1000;
 
-export interface BuiltReply {
-  readonly outcome: string;
-  readonly traceparent: string | undefined;
-}
-
-/** Resolves to undefined while the run is unfinished. Lists as many tasks as fit into `maxBytes`. */
-export async function readRunReply(store: TaskStore, id: string, maxBytes: number): Promise<BuiltReply | undefined> {
+/** Lists as many tasks as fit into `maxBytes`. */
+export async function readRunReply(store: TaskStore, id: string, maxBytes: number): ReturnType<ReadRunReply> {
   const run = await store.findRun(id);
   if (run?.status !== 'completed' && run?.status !== 'failed') return undefined;
   const tasks: RunReply['tasks'] = [];

@@ -195,3 +195,14 @@ it('refuses other variables, refused addresses, and notifications that no rule s
   expect((await client.notifications.test('ops')).problem).toMatch(/refused: it is this machine/);
   expect(receiver.posts).toEqual([]);
 });
+
+it('reports each end of a run that has a name, once', async () => {
+  await client.notifications.set({ ...rule, on: ['run.finished'] });
+  await client.runOutcome(await client.run({ tasks: [{ capability: 'fail' }] }));
+  await client.runOutcome(await client.run({ id: 'r', name: 'Upgrade mobile', tasks: [{ capability: 'fail' }] }));
+  await scan();
+  await receiver.got('run.finished', 1);
+  await scan();
+  expect(await notifications()).toHaveLength(1);
+  expect(items('run.finished')).toMatchObject([{ title: 'Upgrade mobile: failed', run: 'r', status: 'failed' }]);
+});

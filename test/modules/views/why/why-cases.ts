@@ -71,6 +71,15 @@ export const unfinished: readonly Case[] = [
     "Blocked for 50 s on order key 'chat:7': 3 tasks are ahead of it, starting with x1 (retrying).",
   ],
   [
+    'blocked_on_replaced',
+    'waits for the handler of its predecessor',
+    snapshot(
+      { status: 'blocked', waiting_for: ['#replaced'] },
+      { replaced: { ...dependency('x1', 'cancelled'), agent: 'ann-1' } },
+    ),
+    'Blocked for 50 s until the work that it replaces has stopped: task x1 is cancelled, but its handler on ann-1 has not returned. If that agent is gone, the wait ends within 30 s.',
+  ],
+  [
     'blocked_on_approval',
     'waits for approval',
     snapshot({ status: 'blocked', waiting_for: ['#approval'] }),

@@ -140,6 +140,15 @@ const ended: readonly Case[] = [
     "Cancelled 5.0 s ago: run 'r0' was cancelled with its descendants by ann.",
   ],
   [
+    'replaced',
+    'a newer run has its unique key',
+    snapshot(
+      { status: 'cancelled', reason: 'replaced', finished_at: ago(5000) },
+      { mark: { ...mark, by: 'its replacement r2' } },
+    ),
+    "Cancelled 5.0 s ago: run 'r0' was replaced by 'r2'.",
+  ],
+  [
     'cancelling',
     'its tree is cancelled, and no manager finishes the sweep',
     snapshot({ status: 'ready' }, { mark, managers: 0 }),
