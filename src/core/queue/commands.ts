@@ -8,7 +8,7 @@ import type { Redrive, RedriveAnswer } from './dead-letters/task-store.js';
 import type { QueueCommandsDeps } from './deps.js';
 import { Replacements } from './graph/cancellation/replacement.js';
 import { BY_DEADLINE } from './graph/cancellation/rules.js';
-import type { AsSelected, CancelOptions, Marked } from './graph/cancellation/store.js';
+import type { AsSelected, CancelAnswer, CancelOptions, Marked } from './graph/cancellation/store.js';
 import { type Cancelled, TreeCanceller } from './graph/cancellation/sweep.js';
 import { Submissions } from './submit/submissions.js';
 import { TaskNotFound } from './task/errors.js';
@@ -95,13 +95,22 @@ export class QueueCommands {
     if (state === 'cancelled')
       this.#deps.emitter.emit('task.cancelled', { task: id, capability, reason, ...(by !== undefined && { by }) });
     else this.#deps.emitter.emit('task.dead', { task: id, capability, reason, attempt: 0, error: reason });
-    await Promise.all([this.#deps.history.end(id), this.dispatchReleased(answer.released, onEnded)]);
-    if (answer.state === 'suspended' || answer.state === 'running') await this.#deps.closeHandoffs(id);
+    await this.followEnd(id, answer, onEnded);
     return { cancelled: true, state, marked: answer.marked };
   }
 
+  /** Carries out the consequences of ending a task from outside its handler. `state` is its previous one. */
+  async followEnd(
+    id: string,
+    { state, released }: Pick<CancelAnswer, 'state' | 'released'>,
+    onEnded?: (id: string) => void,
+  ): Promise<void> {
+    await Promise.all([this.#deps.history.end(id), this.dispatchReleased(released, onEnded)]);
+    if (state === 'suspended' || state === 'running') await this.#deps.closeHandoffs(id);
+  }
+
   /**
-   * Ends a task whose published message has expired, unless it has started or has been replayed. `fingerprint`: of a
+   * Ends a task that has expired, unless it has started or has been replayed. `fingerprint`: of a
    * message that has reached its `expiration` in a queue.
    */
   async expire(id: string, fingerprint?: string): Promise<void> {
@@ -111,7 +120,7 @@ export class QueueCommands {
     const { not_before, unique } = JSON.parse(body ?? '{}') as TaskMessage;
     if ((not_before ?? unique?.debounce_ms) !== undefined) return tasks.messageGone(id);
     const reason = 'deadline';
-    const note = `Task ${id} did not start within the 'expiration' of its AMQP message.`;
+    const note = `Task ${id} did not start within its expiration.`;
     const answer = await tasks.cancel(id, {
       state: 'dead',
       reason,
@@ -200,7 +209,8 @@ export class QueueCommands {
         this.#deps.backup?.ended(task, capability);
         if (end.state === 'dead')
           this.#deps.emitter.emit('task.dead', { task, capability, reason, attempt: 0, error: reason });
-        else this.#deps.emitter.emit('task.cancelled', { task, capability, reason });
+        else if (end.state === 'cancelled') this.#deps.emitter.emit('task.cancelled', { task, capability, reason });
+        else this.#deps.emitter.emit('task.completed', { task, capability, attempt: 0, agent: '', duration_ms: 0 });
       }
       if (!step.more) return;
       // Backpressure: while RabbitMQ confirms slowly, the remaining dependents wait in Redis, not in memory.

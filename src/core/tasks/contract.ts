@@ -19,6 +19,8 @@ import { lockName } from '../policies/locks/contract.js';
 import { requiredTags } from '../queue/routing/contract.js';
 import { untrusted } from '../queue/task/untrusted/contract.js';
 
+export { isSkipped } from '../queue/task/rules/skipped.js';
+
 /** All task states; the last three are final. 'dispatched' is a ready task that is in a queue of RabbitMQ or Redis. */
 export const TASK_STATES = [
   'blocked',
@@ -45,7 +47,7 @@ export function isFinal(state: TaskState): state is FinalState {
 /** What happens to a dependent if its dependency does not complete. */
 export const failureRule = z.enum(['fail', 'skip', 'continue']).meta({
   description:
-    'fail: the dependent fails too; skip: it is cancelled as skipped; continue: it runs without the result of the dependency.',
+    'fail: the dependent fails too; skip: it is cancelled as skipped; continue: it runs without the result of the dependency. If the dependency has ended its branch, the dependent is skipped under fail too.',
 });
 export type FailureRule = z.infer<typeof failureRule>;
 
@@ -194,6 +196,14 @@ export const sourceId = z
     description: 'The id of the message or webhook from which a trigger started the task, or its idempotency key.',
   });
 
+/** At most 100 years. */
+const relativeMs = z.number().min(0).max(3_155_760_000_000);
+
+export const expirationMs = relativeMs.min(1).meta({
+  description:
+    'The task becomes dead if it has not started within this many ms. The time counts from the end of its dependencies and its delay.',
+});
+
 const taskFields = {
   capability: name.meta({ description: 'The capability that an agent must offer to run the task.' }),
   /** The priority, as for submit(). */
@@ -219,6 +229,7 @@ const taskFields = {
   /** The earliest time at which the task may start. */
   not_before: timestamp.optional(),
   deadline_at: timestamp.optional().meta({ description: 'The task becomes dead if it has not finished by this time.' }),
+  expiration_ms: expirationMs.optional(),
   step: z.string().min(1).max(MAX_STEP).optional().meta({
     description: 'The name of the task in its tree: the workflow step, subtask key or graph node that submitted it.',
   }),
@@ -227,9 +238,6 @@ const taskFields = {
     .optional()
     .meta({ description: 'If true, the task and its descendants continue when the tree above it is cancelled.' }),
 } as const;
-
-/** At most 100 years. */
-const relativeMs = z.number().min(0).max(3_155_760_000_000);
 
 /** One task of a run, as submitted by a client. Unknown fields are rejected to catch typos. */
 export const taskSpec = z.strictObject({
@@ -386,9 +394,14 @@ export const TASK_REASONS = [
   'tree_cancelled',
   'refused',
   'replaced',
+  'skipped',
+  'skipped_by_request',
 ] as const;
 export const taskReason = z.enum(TASK_REASONS);
 export type TaskReason = z.infer<typeof taskReason>;
+
+export const MAX_SKIP_REASON = 1000;
+export const skipReason = z.string().min(1).max(MAX_SKIP_REASON).meta({ description: 'The reason, for people.' });
 
 /** An attempt that did not complete: its handler failed, it timed out, or its agent was lost. */
 export const pastAttempt = z.strictObject({
@@ -419,7 +432,7 @@ export const task = z.strictObject({
   priority: z.enum(['P0', 'P1', 'P2', 'P3']),
   /** Its state. */
   status: taskState,
-  /** Why it is dead or cancelled. docs/errors.md lists the reasons. */
+  /** Why it is dead or cancelled, or that an operator has completed it. docs/errors.md lists the reasons. */
   reason: z.string().optional(),
   attempt: z.int().min(0).meta({ description: 'The number of the current or last attempt; 0 before the first.' }),
   /** The number of failed attempts after which it is dead. */
@@ -496,7 +509,7 @@ export const task = z.strictObject({
   agent: z.string().optional().meta({ description: 'The instance that runs the task, or ran it last.' }),
   waiting_for: z.array(z.string()).meta({
     description:
-      'What a blocked or suspended task waits for, at most 100. Blocked: keys of tasks of its run, #approval, #order and #replaced. Suspended: ids of tasks, #run:<id> and #approval:<key>.',
+      'What a blocked or suspended task waits for, at most 100. Blocked: keys of tasks of its run, #approval, #order, #replaced, and #outcome if it will end without running once those tasks have. Suspended: ids of tasks, #run:<id> and #approval:<key>.',
   }),
   /** Its dependencies, each with its failure rule. */
   after: z.array(z.strictObject({ task: z.string(), on_failure: failureRule })),
@@ -531,6 +544,10 @@ export const task = z.strictObject({
   due_at: z.string().optional().meta({ description: 'When a scheduled, retrying or suspended task becomes ready.' }),
   /** The time by which it must finish. */
   deadline_at: z.string().optional(),
+  /** How long it may wait for its first attempt: its own option, or the default of its capability. */
+  expiration_ms: z.number().optional(),
+  /** The time by which its first attempt must start. Absent while it has open dependencies, and once it has started. */
+  expires_at: z.string().optional(),
   /** Its W3C trace context. */
   traceparent: z.string().optional(),
 });
@@ -574,7 +591,7 @@ export const run = z.strictObject({
   total: z.int(),
   /** How many of them have ended. */
   done: z.int(),
-  /** How many of them are dead or cancelled. */
+  /** How many of them are dead or cancelled, except the skipped ones. */
   failed: z.int(),
   /** The labels of the run. */
   labels: z.record(z.string(), z.string()),

@@ -31,8 +31,8 @@ import { type AgentRecord, agentCard, isReplica } from '../../core/registry/cont
 import { AgentNotFound, AgentReplaced } from '../../core/registry/errors.js';
 import { requireEnforceable } from '../../core/registry/input-schemas.js';
 import { findAgent } from '../../core/registry/manage.js';
-import { reportsOf } from '../../core/tasks/bus-only/reports.js';
-import type { Task } from '../../core/tasks/contract.js';
+import { hasEndedWith, reportsOf } from '../../core/tasks/bus-only/reports.js';
+import type { FinalState, Task } from '../../core/tasks/contract.js';
 import { settleFor, settleForDeps } from '../../core/tasks/on-behalf/settle.js';
 import { removeFromRegistry } from '../../core/tasks/recovery/remove-agent.js';
 import { dependenciesOf } from '../../core/worker/attempt/dependencies.js';
@@ -356,15 +356,25 @@ export class HttpAgents {
     const text = JSON.stringify(output) ?? 'null';
     const { values } = this.#instance;
     if (values.isLarge(text)) await values.checkSize(`The result of task '${attempt.task}'`, text);
+    await this.#finish(attempt, { kind: 'returned', output: text });
+  }
+
+  /** Ends the branch of the task, as context.skip() does. Safe to retry. Rejects with LEASE_LOST. */
+  skip(attempt: AttemptRef, skipReason: string): Promise<void> {
+    return this.#finish(attempt, { kind: 'returned', output: 'null', skipReason });
+  }
+
+  async #finish(attempt: AttemptRef, end: Extract<AttemptEnd, { kind: 'returned' }>): Promise<void> {
     const { tasks } = this.#instance.ports;
     const running = await tasks.runningAttempt(attempt.task);
     const task = running === undefined ? await tasks.find(attempt.task) : undefined;
-    // The token that completed the task marks a retried request. Any other token belongs to another attempt, and is
+    const type = end.skipReason === undefined ? 'task.completed' : 'task.skipped';
+    // The token that ended the task marks a retried request. Any other token belongs to another attempt, and is
     // rejected below.
-    if (task?.status === 'completed' && isHttpInstanceOf(task.agent, attempt.agent)) {
-      if ((await tasks.token(attempt.task, task.agent, 'completed')) === attempt.token) return;
+    if (task !== undefined && hasEndedWith(task, type) && isHttpInstanceOf(task.agent, attempt.agent)) {
+      if ((await tasks.token(attempt.task, task.agent, task.status as FinalState)) === attempt.token) return;
     }
-    await this.#settleRunning(attempt, running, { kind: 'returned', output: text });
+    await this.#settleRunning(attempt, running, end);
   }
 
   /**

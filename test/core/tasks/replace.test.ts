@@ -193,6 +193,7 @@ describe('a run', () => {
     await run('b', [step('x', { name: 'b' })]);
     await finished('b');
     expect(JSON.stringify(await replay('a.x'))).toContain("run 'a' was replaced by 'b'");
+    await expect(world.until(world.client.skip('a.x', { reason: 'flaky' }))).rejects.toThrow('replaced');
     expect(await outcome('a.x')).toMatchObject({ status: 'dead' });
   });
 

@@ -71,8 +71,20 @@ it('starts a trigger at the end of a run, with its name and labels', async () =>
 });
 
 describe('the options of submit()', () => {
-  const options = { timeoutMs: 1500, requiresApproval: true, risk: 0.5, assignedTo: 'ann', orderKey: 'k' };
-  const stored = { constraints: { timeout: 1.5, requires_approval: true }, assigned_to: 'ann', order_key: 'k' };
+  const options = {
+    timeoutMs: 1500,
+    requiresApproval: true,
+    risk: 0.5,
+    assignedTo: 'ann',
+    orderKey: 'k',
+    expirationMs: 9000,
+  };
+  const stored = {
+    constraints: { timeout: 1.5, requires_approval: true },
+    assigned_to: 'ann',
+    order_key: 'k',
+    expiration_ms: 9000,
+  };
 
   it('apply to the tasks of a run', async () => {
     const notBefore = new Date(world.clock.now() + 5000);

@@ -29,7 +29,7 @@ export const taskKeys = {
   ),
   open: taskKey(
     'open',
-    'set; what a task waits for: dependency keys, #approval, #order and #replaced if blocked, task ids, #run:<id> and #approval:<key> if suspended; until the wait ends',
+    'set; what a task waits for: dependency keys, #approval, #order, #replaced and #outcome if blocked, task ids, #run:<id> and #approval:<key> if suspended; until the wait ends',
   ),
   after: taskKey('after', 'list; rule and key of each dependency as submitted, e.g. "f:build"; with the task'),
   dependents: taskKey(
@@ -42,7 +42,7 @@ export const taskKeys = {
   ),
   once: taskKey(
     'once',
-    'hash; key -> JSON result (or @ and its blob reference) of an effect that runs once across attempts, plus the approval requests of the handler and their answers, and the receipts of model calls whose steps have not ended; with the task',
+    'hash; key -> JSON result (or @ and its blob reference) of an effect that runs once across attempts, plus the approval requests of the handler and their answers, the receipts of model calls whose steps have not ended, and an outcome that waits for the dependencies of the task; with the task',
   ),
   waiters: key(
     (target: string) => `waiters:${target}`,
@@ -112,7 +112,11 @@ export const taskKeys = {
   ),
   expiring: key(
     'waiters:#expiring',
-    'zset; id of a task whose published message expires -> ms when to end it if it has not started',
+    'zset; id of a task with an expiration -> ms when to end it if it has not started',
+  ),
+  expirations: key(
+    'waiters:#expirations',
+    'hash; capability -> the default expiration in ms that the latest agent to offer it has declared',
   ),
   delivered: key(
     (queue: string) => `waiters:#delivered:${queue}`,
@@ -247,7 +251,11 @@ export const queueFields = {
   not_before: time('nb', 'ms before which it must not start'),
   is_held: flag('hr', '1: a repair has stored it from a waitlist, and only that has set `not_before`'),
   deadline_at: time('d', 'ms after which it is dead'),
-  start_by: time('sb', 'ms when its published message expires, and its first attempt can no longer start'),
+  expiration: number(
+    'ex',
+    'ms that it may wait for its first attempt, unless its published message has set `start_by`',
+  ),
+  start_by: time('sb', 'ms when it expires, and its first attempt can no longer start'),
   unstarted: number('us', 'with `start_by`: attempts that ended before their handler'),
   published_in: usual(number('mp', 'class of the task queue that has its published message')),
   arrival: usual(number('arv', 'orders the tasks with a chosen id that were stored in one ms')),
@@ -360,7 +368,7 @@ export const queueRunFields = {
   state: text('s', 'open while it is being submitted, then running, completed or failed'),
   total: number('n', 'number of its tasks'),
   done: number('done', 'number of its tasks that ended'),
-  failed: number('bad', 'number of its tasks that are dead or cancelled'),
+  failed: number('bad', 'number of its tasks that are dead or cancelled, except the skipped ones'),
   digest: text('dg', 'digest of the submission, to detect a repeat'),
   owner: text('o', 'instance that submitted it and is notified when it ends'),
   submitted_at: time('t0', 'ms when it was stored'),

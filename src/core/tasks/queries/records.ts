@@ -16,6 +16,7 @@ import { patternNameOf } from '../../queue/task/rules/of-pattern.js';
 import { splitLines } from '../../queue/task/rules/tool-errors.js';
 import type { Overdue } from '../../queue/timers/store.js';
 import type { FailureRule, Labels, PastAttempt, Run, Task, TaskOutcome, TaskState } from '../contract.js';
+import { isSkipped } from '../contract.js';
 import type { ListedRun, PageFilter, RunFilter } from './store.js';
 
 type TaskFields = Values<typeof TASK>;
@@ -51,6 +52,10 @@ export function isAlone(id: string, { digest }: TaskFields): boolean {
 /** A move uses up the number of a death (move.lua). undefined: the task has never died. */
 export const latestDeath = ({ deaths, moved_from }: Pick<TaskFields, 'deaths' | 'moved_from'>): number | undefined =>
   deaths === moved_from?.split(' ').length ? undefined : deaths;
+
+/** Whether its handler has started or it has been replayed, so that it cannot expire (task/expiration.lua). */
+const hasBegun = (fields: TaskFields): boolean =>
+  (fields.attempt ?? 0) > (fields.unstarted ?? 0) || (fields.state !== 'dead' && latestDeath(fields) !== undefined);
 
 export function toTask(id: string, { fields, body, outcome, open, after, dueAt, dispatchAt }: StoredTask): Task {
   const ended = outcome === null ? undefined : (JSON.parse(outcome) as TaskOutcome);
@@ -106,6 +111,8 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     // Release 0.7 set the timer of a retry 2 s later than its due_at.
     due_at: iso(state === 'suspended' ? fields.resumes_at : state === 'retrying' ? (fields.due_at ?? dueAt) : dueAt),
     deadline_at: iso(fields.deadline_at),
+    expiration_ms: fields.expiration,
+    expires_at: hasBegun(fields) ? undefined : iso(fields.start_by),
     traceparent: fields.traceparent,
   };
   const { run, key } = splitTaskId(id);
@@ -348,11 +355,11 @@ export const isNewer = (one: RunCursor, other: RunCursor): boolean =>
 
 /** A standalone task, shown as a run of one task. What a child inherits does not describe its run. */
 export function runOfOne(
-  task: Pick<Task, 'id' | 'status' | 'submitted_at' | 'finished_at' | 'parent' | 'labels' | 'budgeted'>,
+  task: Pick<Task, 'id' | 'status' | 'reason' | 'submitted_at' | 'finished_at' | 'parent' | 'labels' | 'budgeted'>,
 ): Run {
   const { labels = {}, budgeted } = task.parent === undefined ? task : {};
   const final = task.finished_at !== undefined;
-  const completed = task.status === 'completed';
+  const completed = task.status === 'completed' || isSkipped(task);
   return {
     id: task.id,
     status: !final ? 'running' : completed ? 'completed' : 'failed',

@@ -31,6 +31,8 @@ export const HISTORY_APPROVAL = '#history:';
 export const ORDER = '#order';
 /** Represents the work that a blocked task or its run has replaced, and that has not stopped. */
 export const REPLACED = '#replaced';
+/** Marks a blocked task that will end without running; see graph/fixed-outcome.lua. */
+export const FIXED_OUTCOME = '#outcome';
 /** The prefix of the effect that records a refused approval. */
 export const REFUSAL = '#refusal';
 /** The target of a wait for an event: '#event:<name>'. Format 1 also stores the event as an effect under this key. */
