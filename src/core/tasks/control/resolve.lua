@@ -29,6 +29,8 @@ local has_fallen = ended_by_dependency(state, task.reason)
   or state == 'dead' and (tonumber(task.failed_dependencies) or 0) > 0
 if has_fallen then return { 'fell' } end
 if state == 'completed' or state == 'cancelled' or task.retired_by then return { 'ended', state, task.reason or '' } end
+-- Its dependents would otherwise run beside the newer work.
+if is_replaced(id, task) then return { 'ended', state, 'replaced' } end
 local stored = lazy.fixed_outcome.read(id)
 if stored then return { 'ended', stored.state, stored.reason } end
 
