@@ -1,6 +1,5 @@
 // Runs a copy of a stored task once, in a sandbox. Unlike a check, it withholds nothing: steps, effects and subtasks run.
 import { NotSupported } from '../../base/errors/errors.js';
-import type { ErrorRecord } from '../../base/errors/record.js';
 import { sleep, systemClock } from '../../base/time/clock.js';
 import { list } from '../../base/wording.js';
 import type { LogLine } from '../../core/data/output/logs/contract.js';
@@ -21,7 +20,7 @@ export interface TriedTask {
   /** 'waiting': the task waits for something that does not happen in a sandbox. */
   readonly status: 'completed' | 'skipped' | 'failed' | 'waiting';
   readonly result?: unknown;
-  readonly error?: ErrorRecord | undefined;
+  readonly error?: Task['error'];
   /** Why it was skipped, or what it waits for. */
   readonly why?: string | undefined;
   readonly warnings: readonly string[];

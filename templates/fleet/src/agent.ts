@@ -4,10 +4,7 @@ import { setTimeout } from 'node:timers/promises';
 import { demoServices, TROUBLE } from './demo.ts';
 import { createFleet } from './fleet.ts';
 
-// Replace these with your own. They work a hundred times faster than real ones.
-const services = demoServices((ms) => setTimeout(ms / 100), {
-  ...TROUBLE,
-  isForgeDown: () => existsSync('forge-is-down'),
-});
+// Replace these with your own.
+const services = demoServices(setTimeout, { ...TROUBLE, isForgeDown: () => existsSync('forge-is-down') });
 
 export default createFleet(process.env.AGENT_ID || `fleet-${crypto.randomUUID().slice(0, 8)}`, services);

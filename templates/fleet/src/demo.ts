@@ -26,12 +26,12 @@ export function demoServices(
   return {
     opened,
     async findOutdated(repo) {
-      await sleep(10_000);
+      await sleep(200);
       return { packages: repo === trouble.current ? [] : ['left-pad'], isMajor: repo === trouble.major };
     },
-    pushUpgrade: () => sleep(20_000),
+    pushUpgrade: () => sleep(400),
     async runTests(repo) {
-      await sleep(180_000);
+      await sleep(3000);
       return repo === trouble.flaky ? ['ranks results by date'] : [];
     },
     async openPullRequest(request) {

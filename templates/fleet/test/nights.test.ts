@@ -69,7 +69,9 @@ test("Tuesday: tonight's run replaces Monday's, a P0 fix goes first, and an outa
     ['tue-mobile.upgrade'],
   );
   assert.equal(REPOSITORIES.at(-1), 'payments', 'it was published last');
-  assert.equal(openedIn('tue')[0]?.repo, 'payments');
+  const testedAt = async (repo: string) => (await client.task(`tue-${repo}.test`))!.started_at!;
+  for (const { repo } of openedIn('tue'))
+    assert.ok((await testedAt('payments')) <= (await testedAt(repo)), `${repo} was tested before the fix`);
   const fix = await client.task('tue-payments.pr');
   assert.ok(fix!.attempt > 1 && fix!.failed_attempts === 0, 'it has met the outage, and lost no attempt');
   assert.deepEqual(notCompleted('tue'), ['mobile']);

@@ -52,6 +52,11 @@ it.concurrent.each<[string, Offer, RegExp]>([
   expect(await attempt([offer])).toMatchObject({ status: 'waiting', why: expect.stringMatching(why) });
 });
 
+it.concurrent('reports that the handler has skipped its branch', async () => {
+  const skipping = work.handle((_, context) => context.skip('Nothing is outdated.'));
+  expect(await attempt([skipping])).toMatchObject({ status: 'skipped', why: 'Nothing is outdated.' });
+});
+
 it.concurrent('gives approvals on request', async () => {
   expect(await attempt([asking], true)).toMatchObject({ status: 'completed', result: true });
 });
