@@ -103,6 +103,7 @@ const large = {
   parameters_blob: { blob: 'store/root/name', size: 2_000_000, sha256: 'ab'.repeat(32), digest: 'd' },
 };
 const debounced = { capability: 'review', unique: { key: 'k', debounce_ms: 5000, max_wait_ms: 60_000 } };
+const replacing = { capability: 'review', unique: { key: 'k', replace: true }, replaceable: true };
 const published = { capability: 'review', delay_ms: 1, deadline_ms: 2, budget: { usd: 1 }, on_budget_spent: 'ask' };
 const refused = { code: 'ECONNREFUSED', message: 'refused' };
 const error = {
@@ -154,7 +155,7 @@ const card = {
  * Samples with all fields, in addition to the contract's examples. A field that appears in neither fails a test below.
  */
 const WHOLE: Readonly<Record<string, readonly object[]>> = {
-  task: [task, published, debounced, large],
+  task: [task, published, debounced, replacing, large],
   capability: [capability],
   agent: [card],
   report: [
@@ -228,6 +229,7 @@ const WHOLE: Readonly<Record<string, readonly object[]>> = {
   'run-response': [
     { status: 'refused', error },
     { status: 'accepted', run: 'r', tasks: [], omitted_tasks: 100_000 },
+    { status: 'accepted', run: 'r', tasks: ['r.a'], deduplicated: true },
   ],
   outcome: [{ id: 'a', status: 'dead', reason: 'timeout', attempt: 1, agent: 'ann-1', output: 1, error, untrusted }],
 };

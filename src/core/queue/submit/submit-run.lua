@@ -69,8 +69,8 @@ if archived then return { 'archived', archived } end
 local FIRST_RECORD = 20 + shared
 local run_key = KEY.run(run)
 local members = KEY.members(run)
-local stored = HMGET(run_key, RUN.state, RUN.unique, RUN.replaces)
-local status = stored.state
+local of_run = HMGET(run_key, RUN.state, RUN.unique, RUN.replaces)
+local status = of_run.state
 -- For append: key -> state and reason of each existing task that new tasks depend on.
 local states, reasons = {}, {}
 -- The marks of those that are untrusted.
@@ -314,7 +314,7 @@ local roots, free = {}, {}
 local keys = {}
 -- The shared fields, followed by those of the current task.
 local record = { TASK.state, 'blocked', TASK.submitted_at, NOW, TASK.in_run, '1', unpack(ARGV, 20, FIRST_RECORD - 1) }
-local own = mode == 'append' and stored or terms
+local own = mode == 'append' and of_run or terms
 if own.replaces then
   record[#record + 1], record[#record + 2] = TASK.replaces, own.unique
 end

@@ -312,10 +312,10 @@ local function mark_run_running(run)
   redis.call('HSET', key, RUN.state, 'running')
   redis.call('HDEL', key, RUN.finished_at)
   redis.call('ZREM', KEY.retention, run)
-  local stored = HMGET(key, RUN.labels, RUN.unique, RUN.replaced_by)
-  redis.call('HSET', KEY.underway, run, workflow_type(stored.labels))
-  local takes_key = stored.unique and not stored.replaced_by and not redis.call('HGET', KEY.uniques, stored.unique)
-  if takes_key then redis.call('HSET', KEY.uniques, stored.unique, run) end
+  local of_run = HMGET(key, RUN.labels, RUN.unique, RUN.replaced_by)
+  redis.call('HSET', KEY.underway, run, workflow_type(of_run.labels))
+  local takes_key = of_run.unique and not of_run.replaced_by and not redis.call('HGET', KEY.uniques, of_run.unique)
+  if takes_key then redis.call('HSET', KEY.uniques, of_run.unique, run) end
 end
 
 -- The name under which the last holder of a key with `replace` is remembered, like a key with a fixed window.
