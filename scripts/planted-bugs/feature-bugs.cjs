@@ -93,9 +93,9 @@ module.exports = {
   },
   'revived-deadline': {
     effect: 'A dependent that a replay revives no longer dies at its deadline while it waits for its dependencies',
-    file: 'src/core/queue/dead-letters/redrive.lua',
+    file: 'src/core/queue/dead-letters/reopen.lua',
     correct: 'reopen(child_id, true, child.deadline_at, child.root)',
-    faulty: 'reopen(child_id, true, task.deadline_at, child.root)',
+    faulty: 'reopen(child_id, true, nil, child.root)',
     test: TASK_STORE,
     title: 'keeps its own deadline',
   },

@@ -73,6 +73,7 @@ const task = {
   retry,
   not_before: AT,
   deadline_at: AT,
+  expiration_ms: 60_000,
   unique: { key: 'k', for: 60 },
   schedule: { name: 'nightly', at: AT },
   workflow_type: 'release',
@@ -121,6 +122,7 @@ const capability = {
   workflow_versions: ['2', '1'],
   route_by: 'language',
   timeout_ms: 60_000,
+  expiration_ms: 60_000,
   tags: ['t'],
   retry,
   breaker,
@@ -161,6 +163,7 @@ const WHOLE: Readonly<Record<string, readonly object[]>> = {
     { type: 'agent.heartbeat', agent_id: 'ann', in_flight: 1, holding: ['a'] },
     { type: 'task.progressed', task_id: 'a', agent_id: 'ann', attempt: 2, fraction: 1, note: 'n' },
     { type: 'task.completed', task_id: 'a', agent_id: 'ann', attempt: 2, output: {} },
+    { type: 'task.skipped', task_id: 'a', agent_id: 'ann', attempt: 2, reason: 'nothing to do' },
     {
       type: 'task.failed',
       task_id: 'a',
@@ -336,8 +339,9 @@ describe.each(RELEASES)('release %s', (release) => {
 
     it('requires no field that this version omits', () => {
       const back = schemaChanges({ schema: schemaNow(name) }, { schema: before }, 'sent');
-      // The previous version ignores fields that it does not know.
-      expect(back.filter((change) => !change.endsWith('is gone'))).toEqual([]);
+      // The previous version ignores fields that it does not know. An agent sends the new report only if its code skips.
+      const added = name === 'report' ? ['/type does not take "task.skipped"'] : [];
+      expect(back.filter((change) => !change.endsWith('is gone'))).toEqual(added);
     });
 
     it("accepts this version's messages", () => {

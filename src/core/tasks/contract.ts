@@ -19,7 +19,7 @@ import { lockName } from '../policies/locks/contract.js';
 import { requiredTags } from '../queue/routing/contract.js';
 import { untrusted } from '../queue/task/untrusted/contract.js';
 
-export { isSkipped } from '../queue/task/rules/skipped.js';
+export { isSkipped } from '../../base/skipped.js';
 
 /** All task states; the last three are final. 'dispatched' is a ready task that is in a queue of RabbitMQ or Redis. */
 export const TASK_STATES = [

@@ -1,9 +1,9 @@
 // Formats numbers, times and states for the dashboard. Pure functions.
 
+import { isSkipped } from '../../base/skipped.js';
 import { formatDuration } from '../../base/time/duration.js';
 import { RUN_PATTERN } from '../../core/queue/task/rules/of-pattern.js';
 import { RESUMED, undoneBy } from '../../core/queue/task/rules/of-workflow.js';
-import { isSkipped } from '../../core/queue/task/rules/skipped.js';
 import type { Task, TaskState } from '../../core/tasks/contract.js';
 import { stateName } from '../../core/tasks/rules/state-names.js';
 

@@ -5,7 +5,6 @@
 -- @include core/queue/task/run-indexes
 -- @lazy core/queue/waits/suspended
 -- @lazy core/queue/task/untrusted/untrusted
--- @lazy fixed-outcome
 
 -- By id: the state and reason of each task that this call ended, and its mark if it is untrusted.
 local ended_as, reasons_of_ended, marks_of_ended = {}, {}, {}
@@ -149,6 +148,8 @@ local function end_dependent(id, capability, rule, parent, parent_state, parents
   end_task(id, state, reason, nil, err, parents)
   ended[#ended + 1] = { id, capability, state, reason }
 end
+
+-- @lazy fixed-outcome
 
 -- Skips a task because its dependency `parent` was skipped. One that has failed with another dependency is skipped once
 -- that is repaired, so that the order of the two ends makes no difference.

@@ -1,6 +1,6 @@
 // The names under which the CLI and the dashboard show task states. JSON and the API use the states themselves.
 import { addCount } from '../../../base/counts.js';
-import { isSkipped } from '../../queue/task/rules/skipped.js';
+import { isSkipped } from '../../../base/skipped.js';
 import type { TaskState } from '../contract.js';
 
 const NAMES: Readonly<Record<TaskState, string>> = {
