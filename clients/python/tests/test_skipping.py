@@ -11,12 +11,12 @@ agent = Agent("sam")
 
 @agent.capability
 async def scan(context: Context) -> list[str]:
-    return context.skip("nothing to upgrade")  # type: ignore[no-any-return]
+    return context.skip("nothing to upgrade")
 
 
 @agent.capability
 def scan_in_thread(context: SyncContext) -> list[str]:
-    return context.skip("nothing to upgrade")  # type: ignore[no-any-return]
+    return context.skip("nothing to upgrade")
 
 
 @agent.capability

@@ -8,7 +8,7 @@ import os
 import uuid
 from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager
-from typing import Any
+from typing import Any, Never
 
 from ._attempt import Attempt
 from ._blocking import Blocking, blocking, in_thread
@@ -80,11 +80,12 @@ class TaskInfo:
         """Whether the task was cancelled, timed out or was reassigned. Long synchronous work should check this."""
         return self._attempt.stopped.is_set()
 
-    def skip(self, reason: str) -> Any:
+    def skip(self, reason: str) -> Never:  # type: ignore[misc]
         """Ends this branch of the run: `return context.skip("nothing to upgrade")`.
 
         When the handler returns, the task is cancelled with the reason `skipped`, and so are its dependents, except
-        those with the rule `continue`. The run does not fail. Raises in a request.
+        those with the rule `continue`. The run does not fail. Raises in a request. Otherwise it returns None;
+        its type only makes it fit the result of any handler.
         """
         self._attempt.require_task()
         if not isinstance(reason, str) or not reason:

@@ -128,6 +128,18 @@ const ended: readonly Case[] = [
     "Cancelled 5.0 s ago: it was skipped because of 'b' (failed, timeout).",
   ],
   [
+    'skipped',
+    'skipped by its handler',
+    snapshot({ status: 'cancelled', reason: 'skipped', attempt: 1, error: { code: 'SKIPPED', message: 'up to date' }, finished_at: ago(5000) }),
+    'Skipped 5.0 s ago: its handler ended the branch: up to date.',
+  ],
+  [
+    'skipped_by_request',
+    'skipped by an operator',
+    snapshot({ status: 'cancelled', reason: 'skipped_by_request', error: { code: 'SKIPPED', message: 'olga skipped it: flaky' }, finished_at: ago(5000) }),
+    'Skipped 5.0 s ago: olga skipped it: flaky.',
+  ],
+  [
     'cancelled_by_request',
     'cancelled',
     snapshot({ status: 'cancelled', reason: 'cancelled_by_request', finished_at: ago(5000) }),
