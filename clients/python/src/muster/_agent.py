@@ -205,7 +205,9 @@ class Agent(Listeners):
             if executor == "process":
                 self._processes.add(signature.name, function)
                 invoke = self._processes.invoke
-            record = _record(signature, description, tags, retry, expose, untrusted, limits, route_by, expiration, breaker)
+            record = _record(
+                signature, description, tags, retry, expose, untrusted, limits, route_by, expiration, breaker
+            )
             if timeout is not None:
                 record = {**record, "timeout_ms": seconds(timeout) * 1000}
             offer = Offer(record, invoke, None if timeout is None else seconds(timeout))
