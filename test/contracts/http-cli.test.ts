@@ -41,6 +41,7 @@ const ALONE: Readonly<Record<string, string>> = {
   open: 'starts a browser on the machine it runs on',
   doctor: 'looks at the settings and servers of the machine it runs on',
   'pattern check': 'reads a file of the machine it runs on',
+  'task try': 'runs a file of the machine it runs on',
   'workflow check': 'runs a file of the machine it runs on',
   'workflow rehearse': 'runs a file of the machine it runs on',
   'topology apply': 'declares what the machines it runs on may; as `up`',

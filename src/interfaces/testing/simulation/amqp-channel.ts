@@ -23,14 +23,15 @@ export interface AmqpProperties {
 }
 
 export interface AmqpMessage {
-  readonly content: Buffer;
+  /** A Buffer. */
+  readonly content: Uint8Array & { toString(encoding?: 'utf8'): string };
   readonly properties: AmqpProperties;
 }
 
 /** The part of amqplib's ConfirmChannel that ManualWorld.channel() provides. A real channel has this type too. */
 export interface AmqpChannel {
   assertQueue(queue: string, options?: { readonly durable?: boolean }): Promise<{ readonly queue: string }>;
-  publish(exchange: string, routingKey: string, content: Buffer, options?: AmqpProperties): boolean;
+  publish(exchange: string, routingKey: string, content: Uint8Array, options?: AmqpProperties): boolean;
   /** Rejects if the broker has refused a message since the last call. */
   waitForConfirms(): Promise<void>;
   consume(queue: string, onMessage: (message: AmqpMessage | null) => void): Promise<unknown>;
@@ -54,7 +55,13 @@ export function openChannel(broker: MemoryBroker): AmqpChannel {
     publish(exchange, routingKey, content, properties = {}) {
       const { headers = {}, expiration, mandatory, persistent: _, ...rest } = properties;
       const expiring = withExpiry(headers, expiration?.toString(), broker.clock);
-      const routed = broker.route({ ...(rest as object), exchange, routingKey, body: content, headers: expiring });
+      const routed = broker.route({
+        ...(rest as object),
+        exchange,
+        routingKey,
+        body: Buffer.from(content),
+        headers: expiring,
+      });
       if (routed === 'refused') refusal = PublishNacked(exchange);
       if (routed === 'unroutable' && mandatory) events.emit('return', { content, properties });
       return true;
