@@ -109,7 +109,8 @@ async function waitForManagers(instance: CoreInstance, patience: Patience): Prom
   const waitFor = (queue: string) => waitForQueue(clock, () => inspect(instance, queue), patience);
   const [tasks, runs, parked] = await Promise.all([waitFor(queues[0]), waitFor(queues[1]), waitFor(queues[2])]);
   const unrouted = parked.consumers === 0 ? parked.messages : 0;
-  let queued = tasks.messages + runs.messages + parked.messages - unrouted;
+  // The ingest queue has a copy of each run.
+  let queued = Math.max(tasks.messages, runs.messages) + parked.messages - unrouted;
   // Managers read the ingest queue only after they have deleted these.
   if (tasks.consumers === 0)
     for (const old of oldIngestQueues(prefix, retentionMs)) queued += (await inspect(instance, old)).messages;

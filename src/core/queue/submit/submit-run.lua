@@ -314,9 +314,9 @@ local roots, free = {}, {}
 local keys = {}
 -- The shared fields, followed by those of the current task.
 local record = { TASK.state, 'blocked', TASK.submitted_at, NOW, TASK.in_run, '1', unpack(ARGV, 20, FIRST_RECORD - 1) }
-local own = mode == 'append' and of_run or terms
-if own.replaces then
-  record[#record + 1], record[#record + 2] = TASK.replaces, own.unique
+local replaced_key = terms.replaces and terms.unique or of_run.replaces and of_run.unique
+if replaced_key then
+  record[#record + 1], record[#record + 2] = TASK.replaces, replaced_key
 end
 local SHARED_SIZE = #record
 
