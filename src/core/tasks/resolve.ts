@@ -93,6 +93,7 @@ function refusalOf(id: string, answer: Exclude<ResolveAnswer, { outcome: 'resolv
     case 'stopping':
       return OutcomeFixed(id, 'its handler may still be running, so try again when that has returned');
     case 'ended':
+      if (answer.reason === 'replaced') return OutcomeFixed(id, 'newer work with the same unique key has replaced it');
       if (answer.state === 'dead') return OutcomeFixed(id, 'its workflow has retried the step with another task');
       return OutcomeFixed(id, `it is ${answer.state} already${answer.reason && ` (${answer.reason})`}`);
   }

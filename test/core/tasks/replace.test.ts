@@ -1,6 +1,7 @@
 // Invariant: with `unique.replace`, the newest submission wins, and its code never runs beside that of an older one.
 
 import { capability, type RunOptions, workflow } from 'muster';
+import { audit } from '../../../src/modules/views/audit/run.js';
 import {
   delay,
   final,
@@ -161,6 +162,7 @@ describe('a run', () => {
     expect(await outcome('monday.pr')).toMatchObject({ status: 'cancelled', reason: 'replaced' });
     await world.until(world.client.approve('tuesday.ask'));
     expect(await why('tuesday')).toMatchObject({ reason: 'blocked_on_replaced' });
+    expect((await world.until(audit(world.client.instance, { queues: false, repair: true }))).findings).toEqual([]);
     expect(await finished('tuesday')).toMatchObject({ status: 'completed' });
     expect(log.slice(0, 2)).toEqual(['monday starts', 'monday returns']);
   });
