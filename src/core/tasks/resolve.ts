@@ -2,13 +2,14 @@
 // fail because of it.
 
 import { InvalidInput } from '../../base/errors/errors.js';
+import { isStoreOutage } from '../../base/errors/store-outage.js';
 import { encodeResult } from '../../base/json/encode.js';
 import { redactText } from '../../base/telemetry/redact.js';
 import type { CoreInstance } from '../instance.js';
 import { type Decider, recordable } from '../journal/decisions.js';
 import { requireAccess } from '../permissions.js';
 import { deadLetterIdOf } from '../queue/dead-letters/message.js';
-import { OutcomeFixed, TaskNotFound } from '../queue/task/errors.js';
+import { DecisionNotSaved, OutcomeFixed, TaskNotFound } from '../queue/task/errors.js';
 import { rootOfTask } from '../queue/task/lineage.js';
 import { COMPLETED_BY_REQUEST } from '../queue/task/rules/states.js';
 import { decisionAbout } from './approvals/decision.js';
@@ -40,7 +41,9 @@ export async function resolveTask(instance: CoreInstance, id: string, request: R
   while (answer.outcome === 'more') answer = await ports.tasks.resolve(resolution);
   if (answer.outcome === 'ended' && answer.reason === outcome.reason) return false;
   if (answer.outcome !== 'resolved') throw refusalOf(id, answer);
+  const hasEnded = answer.released.ended.some((end) => end.id === id);
   await Promise.all([
+    hasEnded && saveResult(instance, task, outcome),
     taskCommands.followEnd(id, answer),
     answer.marked && taskCommands.trees.cancelBelow(answer.marked),
     task.status === 'dead' && settleLetter(instance, task),
@@ -76,6 +79,14 @@ async function problemsOf(instance: CoreInstance, capability: string, result: un
     .filter(({ name }) => name === capability)
     .map((offer) => checkAgainst(offer.result ?? {}, result));
   return verdicts.find((problems) => problems.length === 0) ?? verdicts[0] ?? [];
+}
+
+/** A loss of Redis would otherwise resume the workflow. Rejects with STORE_UNAVAILABLE. */
+async function saveResult({ backup }: CoreInstance, task: Task, { output, is_blob }: Resolution['outcome']) {
+  if (output === undefined || (await backup?.types.isWorkflow(task.capability)) !== true) return;
+  await backup!.saveResult(task.id, undefined, { output, isBlob: is_blob === true }).catch((cause) => {
+    throw isStoreOutage(cause) ? DecisionNotSaved(task.id, { cause }) : cause;
+  });
 }
 
 /** The script has invalidated the dead letter. This removes it from the index, and so from the counts. */

@@ -33,8 +33,15 @@ export interface TaskBackup {
   recover(id: string): Promise<boolean>;
   /** Recovers the workflows of a run that are unfinished or have steps to undo. */
   recoverUnfinished(run: string): Promise<void>;
-  /** Call before a workflow is completed in Redis. `output`: JSON of the result or, with `isBlob`, of its reference. */
-  saveResult(id: string, token: number, result: { readonly output: string; readonly isBlob?: boolean }): Promise<void>;
+  /**
+   * Call before a workflow is completed in Redis, or without a token after an operator has completed it. `output`: JSON of
+   * the result or, with `isBlob`, of its reference.
+   */
+  saveResult(
+    id: string,
+    token: number | undefined,
+    result: { readonly output: string; readonly isBlob?: boolean },
+  ): Promise<void>;
   /** While PostgreSQL is known to be unavailable: the error that defers a task. */
   deferral(): Error | undefined;
   /** Whether the history with this id shows that its workflow completed. */

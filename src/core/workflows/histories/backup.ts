@@ -151,10 +151,10 @@ export class WorkflowBackup implements TaskBackup {
   async saveResult(...[id, token, { output, isBlob }]: Parameters<TaskBackup['saveResult']>): Promise<void> {
     const facts = await recoveryStoreOf(this.#instance, id).facts(id);
     // Redis has lost the attempt, and with it any mark of its result. The next attempt returns the result again.
-    if (facts?.token !== token) return;
+    if (facts === undefined || facts.token !== (token ?? facts.token)) return;
     const { untrusted } = facts;
     const mark = untrusted === undefined ? '' : `,"untrusted":${untrusted}`;
-    await this.#submissions.saveResult(id, token, `{"${isBlob ? 'output_blob' : 'output'}":${output}${mark}}`);
+    await this.#submissions.saveResult(id, facts.token, `{"${isBlob ? 'output_blob' : 'output'}":${output}${mark}}`);
   }
 
   deferral(): Error | undefined {

@@ -31,7 +31,8 @@ export type Signal =
 
 /** Converts events to signals, by event name. A converter returns undefined for an event that does not count. */
 export const SIGNAL_READERS: Readonly<Record<string, (data: EventData) => Signal | undefined>> = {
-  'task.completed': (data) => (data.undoes === undefined ? endOf(data, true) : undefined),
+  // Without an attempt, an operator has supplied the result.
+  'task.completed': (data) => (data.undoes === undefined && data.attempt !== 0 ? endOf(data, true) : undefined),
   // A task whose dependency failed never ran, and resumes when that dependency is replayed.
   'task.dead': (data) => (data.reason === 'dependency_failed' ? undefined : endOf(data, false)),
   'task.cancelled': (data) => {

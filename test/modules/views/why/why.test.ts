@@ -130,13 +130,24 @@ const ended: readonly Case[] = [
   [
     'skipped',
     'skipped by its handler',
-    snapshot({ status: 'cancelled', reason: 'skipped', attempt: 1, error: { code: 'SKIPPED', message: 'up to date' }, finished_at: ago(5000) }),
+    snapshot({
+      status: 'cancelled',
+      reason: 'skipped',
+      attempt: 1,
+      error: { code: 'SKIPPED', message: 'up to date' },
+      finished_at: ago(5000),
+    }),
     'Skipped 5.0 s ago: its handler ended the branch: up to date.',
   ],
   [
     'skipped_by_request',
     'skipped by an operator',
-    snapshot({ status: 'cancelled', reason: 'skipped_by_request', error: { code: 'SKIPPED', message: 'olga skipped it: flaky' }, finished_at: ago(5000) }),
+    snapshot({
+      status: 'cancelled',
+      reason: 'skipped_by_request',
+      error: { code: 'SKIPPED', message: 'olga skipped it: flaky' },
+      finished_at: ago(5000),
+    }),
     'Skipped 5.0 s ago: olga skipped it: flaky.',
   ],
   [

@@ -4,6 +4,7 @@
 import { repeat, type Service } from '../../../../base/async/service.js';
 import { agentOf } from '../../../../base/instances.js';
 import { undoneBy } from '../../../../core/queue/task/rules/of-workflow.js';
+import { COMPLETED_BY_REQUEST } from '../../../../core/queue/task/rules/states.js';
 import type { AgentRecord } from '../../../../core/registry/contract.js';
 import type { AutonomyHost } from '../ports.js';
 import type { Choice } from './redis-store.js';
@@ -96,6 +97,7 @@ async function endOf(
   const failed = history.find((one) => one.attempt === attempt);
   if (failed !== undefined) return agentOf(failed.agent) === agent ? { labels: task.labels } : 'void';
   if (task.attempt > attempt || task.status === 'cancelled' || task.status === 'suspended') return 'void';
+  if (task.reason === COMPLETED_BY_REQUEST) return 'void';
   if (task.status !== 'completed') return task.status === 'dead' ? 'void' : 'open';
   const { started_at: from, finished_at: to, agent: holder = '' } = task;
   if (agentOf(holder) !== agent || from === undefined || to === undefined) return 'void';
