@@ -113,6 +113,18 @@ describe('a task', () => {
     expect(await result(next)).toBe('b');
   });
 
+  it('wins in the order of publication, even if an older one is published again', async () => {
+    await offer(work);
+    for (const name of ['a', 'b', 'c', 'a']) {
+      const body = Buffer.from(JSON.stringify({ id: name, capability: 'work', parameters: { name, ms: 5000 }, unique }));
+      const message = { exchange: 'muster.task', routingKey: 'task.work.p2', body };
+      await world.until(world.client.instance.ports.bus.publish(message));
+      await world.advance(500);
+    }
+    await result('c');
+    expect(log).toEqual(['a starts', 'a returns', 'c starts', 'c returns']);
+  });
+
   it('survives when it replaces the task that submits it', async () => {
     const poll = capability('poll').handle(async (input, { client }) => {
       const { round } = input as { round: number };

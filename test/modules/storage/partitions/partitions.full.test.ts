@@ -202,6 +202,9 @@ it('runs that need limits, locks or unique keys are not spread, and spread runs 
   const submit = (options = {}) => w.client.submit('nobody', {}, options);
   const needs = [{ limits: ['few'] }, { locks: ['env:main'] }, { unique: { key: 'a' } }, { idempotencyKey: 'a' }];
   for (const need of needs) expect(isSpread((await submit(need)).id)).toBe(false);
+  const replacing = () => w.client.run({ unique: { key: 'a', replace: true }, tasks: [{ capability: 'nobody' }] });
+  const [older, newer] = [await replacing(), await replacing()];
+  expect(await w.client.runState(older)).toMatchObject({ status: 'failed', replaced_by: newer.id });
   const { id } = await w.client.run({ tasks: [{ key: 'first', capability: 'nobody' }] });
   expect(isSpread(id)).toBe(true);
   await expect(submit({ after: [`${id}.first`], locks: ['env:main'] })).rejects.toMatchObject({
