@@ -69,6 +69,11 @@ export interface SubmitOptions {
    * the clock of Redis, and is safe to repeat with an `idempotencyKey`.
    */
   readonly deadlineMs?: number;
+  /**
+   * If the task has not started within this time, it never does, and becomes dead with the error EXPIRED. The time counts
+   * from the end of its dependencies and its delay. Default: the capability's expiration, or none.
+   */
+  readonly expirationMs?: number;
   /** The earliest time at which the task may start. */
   readonly notBefore?: Date;
   /**
@@ -174,6 +179,15 @@ export interface RefuseOptions {
   /** The question that the approver saw. If the handler's question has changed since, nothing is refused. */
   readonly question?: string;
   /** The person who refuses. Default: the name of this client. */
+  readonly by?: string;
+  /** A display name that the journal records beside `by`. */
+  readonly byLabel?: string | undefined;
+}
+
+export interface ResolveOptions {
+  /** The reason, which the journal records. */
+  readonly reason: string;
+  /** The person who decides. Default: the name of this client. */
   readonly by?: string;
   /** A display name that the journal records beside `by`. */
   readonly byLabel?: string | undefined;

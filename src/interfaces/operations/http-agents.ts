@@ -17,6 +17,7 @@ import { modelName } from '../../core/policies/costs/contract.js';
 import { MAX_AWAITED } from '../../core/policies/limits/store.js';
 import { lockMode, lockName } from '../../core/policies/locks/contract.js';
 import { untrusted } from '../../core/queue/task/untrusted/contract.js';
+import { skipReason } from '../../core/tasks/contract.js';
 import { outcomeOptions, recentOutcome } from '../../core/worker/outcomes/contract.js';
 import { type AttemptRef, type HttpAgents, httpAgentsOf } from '../http-agents/agents.js';
 import { drainFor, WouldSuspend } from '../http-agents/budget.js';
@@ -127,6 +128,7 @@ const loanState = gives(
 );
 const marking = takes('UntrustedMark', fence.extend(untrusted.shape));
 const completion = takes('Completion', fence.extend({ output: json.default(null) }));
+const skipping = takes('Skip', fence.extend({ reason: skipReason }));
 const failure = takes(
   'Failure',
   fence.extend({
@@ -259,6 +261,7 @@ const results = takes(
       .array(
         z.discriminatedUnion('end', [
           completion.extend({ end: z.literal('complete'), ...ofTask }),
+          skipping.extend({ end: z.literal('skip'), ...ofTask }),
           failure.extend({ end: z.literal('fail'), ...ofTask }),
           release.extend({ end: z.literal('release'), ...ofTask }),
           fence.extend({
@@ -297,6 +300,7 @@ const endAttempts = operation({
     const end = (result: (typeof results)[number]): Promise<void> => {
       const attempt = attemptOf({ agent_id, ...result });
       if (result.end === 'complete') return agents.complete(attempt, result.output);
+      if (result.end === 'skip') return agents.skip(attempt, result.reason);
       if (result.end === 'fail') return agents.fail(attempt, result.error, reportedAdvice(result));
       if (result.end === 'timeout') return agents.timeOut(attempt, result.error, reportedAdvice(result).breakerCall);
       return agents.release(attempt);
@@ -382,6 +386,13 @@ export const operations = [
     completion,
     (agents, attempt, { output }) => agents.complete(attempt, output),
     { carriesValues: true },
+  ),
+  report(
+    'skip',
+    'skipBranch',
+    'Skip a task and its dependents, without failing its run',
+    skipping,
+    (agents, attempt, given) => agents.skip(attempt, given.reason),
   ),
   report(
     'fail',

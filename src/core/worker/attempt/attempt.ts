@@ -6,6 +6,7 @@ import { untilAborted } from '../../../base/async/on-abort.js';
 import type { RetryPolicy } from '../../../base/async/retry.js';
 import { inBackground, reportFailure } from '../../../base/async/service.js';
 import type { Calls, HandlerCalls } from '../../../base/calls.js';
+import { clip } from '../../../base/clip.js';
 import type { StoredLevel } from '../../../base/defaults.js';
 import { InvalidInput, NotSupported } from '../../../base/errors/errors.js';
 import { splitTaskId } from '../../../base/names.js';
@@ -36,6 +37,7 @@ import { toolErrorLine } from '../../queue/task/rules/tool-errors.js';
 import type { Grant } from '../../queue/task/store-types.js';
 import { acquiredBy, isStricter, readBy, type Untrusted, untrustedFrom } from '../../queue/task/untrusted/contract.js';
 import type { TaskMessage } from '../../tasks/contract.js';
+import { MAX_SKIP_REASON } from '../../tasks/contract.js';
 import type { EarlyEnd, Host, Stop, Suspension, WorkGuard } from '../../workflows/engine/host.js';
 import { throughOutages } from '../../workflows/engine/outage.js';
 import { fitted, MAX_ONCE_KEY, repeatedKey } from '../../workflows/engine/repetitions.js';
@@ -126,6 +128,8 @@ export class Attempt implements Context, Host {
   explain: ((error: unknown) => void) | undefined;
   /** The input has matched its schema, so a later INVALID_INPUT is about something else. */
   hasCalledHandler = false;
+  /** Set by skip(). Whatever the handler then returns is ignored. */
+  skipReason: string | undefined;
   /** Set by a library whose handler resumes from its own records, and so waits without memory. */
   resumesFromRecords = false;
   /** Set by the executor. */
@@ -372,6 +376,14 @@ export class Attempt implements Context, Host {
 
   readonly dependencies = (): Promise<Record<string, unknown>> =>
     this.gate.pass(() => dependenciesOf(this.#deps, this.id, this.signal, this.readUntrusted));
+
+  /** It does not throw, so that no catch block, breaker or middleware takes it for a failure. Its type fits any result. */
+  readonly skip = (reason: string): never => {
+    if (this.flow !== undefined) throw NotSupported('A workflow cannot skip its task', 'Return a result instead');
+    if (typeof reason !== 'string' || reason === '') throw InvalidInput('The reason of skip()', 'it must be a string');
+    this.skipReason = clip(reason, MAX_SKIP_REASON);
+    return undefined as never;
+  };
 
   readonly progress: Context['progress'] = (fraction, note) => this.gate.pass(() => this.#progress(fraction, note));
 

@@ -8,7 +8,7 @@ import type { TaskDetails } from '../../../modules/views/details/contract.js';
 import { caller } from '../api.js';
 import { ApprovalForm } from '../approvals/form.js';
 import { Ago } from '../components.js';
-import { markOf, patternOf, titleOf } from '../format.js';
+import { markOfTask, patternOf, titleOf } from '../format.js';
 import { at } from '../router.js';
 import { SupersededNote } from '../superseded.js';
 import { Actions, Commands, useRewindOffers } from './actions.js';
@@ -39,11 +39,7 @@ export function TaskView({ details, context, reload }: Props) {
   const isOnlyAttempt = attempts.length === 1 && attempts[0]!.error.message === error?.message;
   return (
     <>
-      <Heading
-        name={hasOwnName ? context.node.name : titleOf(task)}
-        state={markOf(task.status, task.waiting_for)}
-        context={context}
-      />
+      <Heading name={hasOwnName ? context.node.name : titleOf(task)} state={markOfTask(task)} context={context} />
       <Figures context={context} attempts={isPassedOn ? undefined : attemptsText(task)} cost={task.cost} />
       <Failure error={task.status === 'cancelled' ? undefined : error} cause={context?.cause} />
       <Why details={details} isPassedOn={isPassedOn} />
