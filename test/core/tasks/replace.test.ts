@@ -116,7 +116,9 @@ describe('a task', () => {
   it('wins in the order of publication, even if an older one is published again', async () => {
     await offer(work);
     for (const name of ['a', 'b', 'c', 'a']) {
-      const body = Buffer.from(JSON.stringify({ id: name, capability: 'work', parameters: { name, ms: 5000 }, unique }));
+      const body = Buffer.from(
+        JSON.stringify({ id: name, capability: 'work', parameters: { name, ms: 5000 }, unique }),
+      );
       const message = { exchange: 'muster.task', routingKey: 'task.work.p2', body };
       await world.until(world.client.instance.ports.bus.publish(message));
       await world.advance(500);
