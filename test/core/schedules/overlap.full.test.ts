@@ -1,5 +1,6 @@
 // The overlap policy applies to all unfinished tasks of a schedule, but not to their follow-ups. Runs on virtual time.
 
+import type { Json } from '../../../src/base/json/value.js';
 import type { ScheduleSpec } from '../../../src/core/schedules/contract.js';
 import { agent, capability, NonRetryableError } from '../../../src/index.js';
 import { ManualWorld } from '../../../src/interfaces/testing/index.js';
@@ -25,7 +26,7 @@ beforeEach(async () => {
 });
 afterEach(() => world.close());
 
-async function add(overlap: ScheduleSpec['overlap'], parameters: object | string = {}): Promise<void> {
+async function add(overlap: ScheduleSpec['overlap'], parameters: Json = {}): Promise<void> {
   const task = { capability: 'fan-out', parameters };
   await world.until(world.client.schedules.add({ name: 'crawl', every_ms: EVERY, overlap, task }));
   await world.advance(EVERY + 2000);

@@ -515,6 +515,9 @@ describe('every operation', () => {
     const say = (id: string, { path: to, token }: typeof held, more: object = {}) =>
       call(id, { path: to, body: { token, ...more } });
     expect((await say('reportProgress', held, { fraction: 0.5 })).status).toBe(204);
+    const forge = { ...path, breaker: 'forge' };
+    expect((await call('beginBreakerCall', { path: forge })).body).toEqual({});
+    expect((await call('endBreakerCall', { path: forge, body: { result: 'succeeded' } })).status).toBe(204);
     expect((await say('reportOutage', held)).status).toBe(204);
     expect((await say('reportWarning', held, { warning: 'never awaited' })).status).toBe(204);
     expect((await say('writeOutput', held, { batch: 1, logs: [{ message: 'halfway' }] })).status).toBe(204);
@@ -1144,6 +1147,7 @@ describe('every error', () => {
     endAttempts: { results: [] },
     reportProgress: { token: 1, fraction: 1 },
     reportOutage: { token: 1 },
+    endBreakerCall: { result: 'succeeded' },
     reportWarning: { token: 1, warning: 'never awaited' },
     writeOutput: { token: 1, batch: 1 },
     extendAttempt: { token: 1, seconds: 1 },

@@ -16,8 +16,10 @@ async function bySpecialist(options: { routeBy?: string }): Promise<{ go: number
   const counts = { go: 0, python: 0 };
   for (let round = 0; round < 15; round++) {
     const languages = Array.from({ length: 40 }, (_, i) => (i % 4 === 0 ? 'go' : 'python'));
-    const ran = languages.map(async (language) => {
-      const task = await world.client.submit('review', {}, { route: 'least-connections', labels: { language } });
+    const ran = languages.map(async (language, i) => {
+      // The id decides whether a task is in the share that is routed by cost.
+      const routed = { route: 'least-connections', labels: { language }, idempotencyKey: `${round}-${i}` } as const;
+      const task = await world.client.submit('review', {}, routed);
       if ((await world.client.result(task)) === language && round >= 10) counts[language] += 1;
     });
     await world.until(Promise.all(ran));
