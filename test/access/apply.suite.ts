@@ -134,6 +134,8 @@ describe('a right that leaves the roster', () => {
     expect(await muster(['topology', 'apply', '--agents', file('shop.json')], env)).toMatchObject({ code: 0 });
   });
 
+  afterAll(() => openManagement(locked.services.managementUrl!).delete(`/users/${locked.prefix}.agent.shop`));
+
   it('is named', async () => {
     rosterWith(['pack'], true);
     expect((await apply('shop', '--dry-run')).notes).toEqual([
@@ -163,7 +165,7 @@ describe('a right that leaves the roster', () => {
     const password = (JSON.parse(readFileSync(secrets, 'utf8')) as Record<string, string>)[`${locked.prefix}.watcher`];
     const login = { username: `${locked.prefix}.watcher`, password };
     const AMQP_URL = Object.assign(new URL(locked.services.amqpUrl!), login).href;
-    const client = await locked.w.connect('watcher', { AMQP_URL, MUSTER_TOPOLOGY: 'check' });
+    const client = await locked.w.connect('client', { AMQP_URL, MUSTER_TOPOLOGY: 'check' });
     await client.subscribe('order.paid', () => undefined);
     rosterWith(['pack', 'ship'], false);
     expect(await refused('shop')).toMatch(/watcher receives 'event\.order\.paid'.*events: true/);

@@ -60,10 +60,10 @@ const RULES: Readonly<Record<string, Rule>> = {
     effect: 'waiting tasks and dead letters expire, and retries come early',
   },
   'delivery-limit': {
-    harms: lowers('delivery-limit'),
-    // Other queues keep the message as a dead letter.
-    drops: (_, own) => own['x-dead-letter-exchange'] === undefined,
-    effect: 'reading dead letters deletes them, and tasks become dead letters after a few returns',
+    // RabbitMQ 4 ignores a negative limit beside another. A queue with a dead-letter exchange loses nothing by the limit.
+    harms: (value, own) =>
+      Number(value) >= 0 && own['x-dead-letter-exchange'] === undefined && lowers('delivery-limit')(value, own),
+    effect: 'RabbitMQ deletes a dead letter once it has been read that often',
   },
   expires: { harms: lowers('expires'), effect: 'RabbitMQ deletes an unused queue with its tasks or dead letters' },
   overflow: {

@@ -107,9 +107,14 @@ export function replicaProblems(nodes: readonly Fields[], durability: Durability
   ];
 }
 
-/** `next`, after the alternative for a managed server. */
-export const adviceOf = ({ atProvider, next }: ServerProblem): string =>
-  atProvider === undefined ? next : `on a managed server, ${atProvider}. On your own, run: ${next}`;
+/** For views that show only `effect` and `next`. */
+export const withProviderAdvice = (problem: ServerProblem): ServerProblem =>
+  problem.atProvider === undefined
+    ? problem
+    : {
+        ...problem,
+        effect: `${problem.effect}. On a managed server, ${problem.atProvider}. The command is for your own`,
+      };
 
 export function clusterProblems({ clusterNodes = '' }: RedisServer): ServerProblem[] {
   const problems: ServerProblem[] = [];

@@ -13,7 +13,6 @@ import { UntracedRedis } from '../../../base/redis/untraced-redis.js';
 import { openManagement } from '../../tenancy/server-users/management.js';
 import { areDisposable } from './lossy-servers.js';
 import {
-  adviceOf,
   type BrokerNode,
   brokerProblems,
   clusterProblems,
@@ -24,6 +23,7 @@ import {
   type SentinelView,
   type ServerProblem,
   sentinelProblems,
+  withProviderAdvice,
 } from './server-rules.js';
 import type { OverviewStore } from './store.js';
 
@@ -49,7 +49,7 @@ export async function serverProblems(overviews: OverviewStore, config: Config): 
   const losses = redisLosses(nodes, config.MUSTER_REDIS_DURABILITY);
   return [
     ...memoryProblems(memory),
-    ...(losses.length > 0 ? losses.map((loss) => ({ ...loss, next: adviceOf(loss) })) : refusalProblems(memory)),
+    ...(losses.length > 0 ? losses.map(withProviderAdvice) : refusalProblems(memory)),
     ...replicaProblems(nodes, config.MUSTER_REDIS_DURABILITY),
     ...clusterProblems(redis),
     ...sentinelProblems(sentinels),
