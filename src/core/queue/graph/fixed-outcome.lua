@@ -21,7 +21,7 @@ local function store(id, task, outcome)
   local open = KEY.open(id)
   redis.call('HSET', KEY.once(id), OUTCOME, cjson.encode(outcome))
   redis.call('SADD', open, OUTCOME)
-  redis.call('SREM', open, '#approval', '#order')
+  redis.call('SREM', open, '#approval', '#order', '#replaced')
   stop_asking(id, task.approval)
   if task.order_key then lazy.order.leave(id, task.order_key) end
   redis.call('ZREM', KEY.deadlines, id)

@@ -109,6 +109,8 @@ const REASONS: Readonly<Record<TaskReason, (snapshot: StoredTaskSnapshot) => str
     `${snapshot.task.attempt === 0 ? '' : 'its handler ended the branch: '}${errorText(snapshot, snapshot.task.error?.message ?? '')}`,
   skipped_by_request: (snapshot) => errorText(snapshot, snapshot.task.error?.message ?? 'an operator skipped it'),
   refused: (snapshot) => errorText(snapshot, snapshot.task.error?.message ?? 'its approval was refused'),
+  replaced: ({ mark }) =>
+    mark === undefined ? 'a newer submission with its unique key has replaced it' : cancelledText(mark),
   tree_cancelled: (snapshot) =>
     `${snapshot.mark === undefined ? 'an ancestor was cancelled with its descendants' : cancelledText(snapshot.mark)}${whileWaiting(snapshot)}`,
   cancelled_by_request: (snapshot) =>
