@@ -19,9 +19,11 @@ import {
   memoryProblems,
   redisLosses,
   refusalProblems,
+  replicaProblems,
   type SentinelView,
   type ServerProblem,
   sentinelProblems,
+  withProviderAdvice,
 } from './server-rules.js';
 import type { OverviewStore } from './store.js';
 
@@ -44,10 +46,11 @@ export async function serverProblems(overviews: OverviewStore, config: Config): 
     tryBrokers(config),
     listBrokers(config),
   ]);
-  const losses = redisLosses(nodes);
+  const losses = redisLosses(nodes, config.MUSTER_REDIS_DURABILITY);
   return [
     ...memoryProblems(memory),
-    ...(losses.length > 0 ? losses : refusalProblems(memory)),
+    ...(losses.length > 0 ? losses.map(withProviderAdvice) : refusalProblems(memory)),
+    ...replicaProblems(nodes, config.MUSTER_REDIS_DURABILITY),
     ...clusterProblems(redis),
     ...sentinelProblems(sentinels),
     ...brokerProblems(members ?? addresses),
