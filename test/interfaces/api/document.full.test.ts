@@ -512,6 +512,8 @@ describe('every operation', () => {
     expect((await call('beatAgent', { path, body: { holding: [held.path.task_id] } })).body.lost).toEqual([]);
     const { body: results } = await call('dependencyResults', { path: held.path, query: { token: held.token } });
     expect(results).toEqual({ a: { milled: 1 } });
+    const unknown = await call('dependencyResults', { path: held.path, query: { token: held.token, key: 'z' } });
+    expect(unknown.body.code).toBe('NO_DEPENDENCY_RESULT');
     const say = (id: string, { path: to, token }: typeof held, more: object = {}) =>
       call(id, { path: to, body: { token, ...more } });
     expect((await say('reportProgress', held, { fraction: 0.5 })).status).toBe(204);

@@ -29,6 +29,7 @@ const MAX_STEPS = 100_000;
 /** Completes with the result that a test has chosen for a dependency. */
 const given = capability('test-dependency');
 
+/** The options of ManualWorld.try(). */
 export interface HandlerTrialOptions extends Pick<SubmitOptions, 'labels' | 'tenant' | 'priority' | 'retry'> {
   /** The results that context.dependency() and context.dependencies() return, by key. */
   readonly dependencies?: Readonly<Record<string, unknown>>;
