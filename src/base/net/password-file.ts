@@ -2,12 +2,14 @@
 // that fetches expiring tokens. Invariant: each connection logs in with what the file holds at that moment.
 
 import { readFileSync } from 'node:fs';
+import { SecretUnavailable } from '../errors/errors.js';
 import { errorMessage } from '../errors/record.js';
 import { hideSecret } from '../telemetry/own-secrets.js';
 import type { Cancel } from '../time/clock.js';
 
 export const PASSWORD_FILE = 'password_file';
 const POLL_MS = 1000;
+const NEXT = `check the program that writes it, and ${PASSWORD_FILE} in the URL`;
 
 /** Not parsed as a URL, because a list of Redis nodes is none. */
 export const passwordFileOf = (url: string): string | undefined =>
@@ -25,9 +27,11 @@ export function readPassword(file: string): string {
   try {
     password = new TextDecoder('utf-8', { fatal: true }).decode(readFileSync(file)).replace(/[\r\n]+$/, '');
   } catch (cause) {
-    throw new Error(`the password file ${file} cannot be read as UTF-8 (${errorMessage(cause)})`, { cause });
+    throw SecretUnavailable(`the password file ${file} cannot be read as UTF-8 (${errorMessage(cause)})`, NEXT, {
+      cause,
+    });
   }
-  if (password === '') throw new Error(`the password file ${file} is empty`);
+  if (password === '') throw SecretUnavailable(`the password file ${file} is empty`, NEXT);
   hideSecret(file, password);
   return password;
 }

@@ -4,6 +4,7 @@ import type { ConnectionOptions } from 'node:tls';
 import type { RedisOptions as CommonRedisOptions, Redis } from 'ioredis';
 import { exponentialMs } from '../async/backoff.js';
 import { StoreRefused, StoreUnreachable } from '../errors/errors.js';
+import { MusterError } from '../errors/muster-error.js';
 import { passwordFileOf } from '../net/password-file.js';
 import { isCertificateRefused } from '../net/unreachable.js';
 import { systemRandom } from '../time/clock.js';
@@ -129,6 +130,7 @@ export async function openRedis(options: RedisOptions): Promise<Redis> {
     if (search.isCluster === true) inClusters.add(redis);
   } catch (error) {
     redis.disconnect();
+    if (error instanceof MusterError) throw error;
     const { found } = search;
     const where = redactUrl(options.url);
     throw notOpened(found === undefined ? where : `${placeText(found)} (named by ${where})`, error as Error);

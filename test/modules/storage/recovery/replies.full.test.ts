@@ -14,10 +14,7 @@ describeWithPostgres('after a loss of Redis', () => {
   let rival: ReplyPublisher;
   beforeAll(async () => {
     world = await DeployedWorld.open({ settings: { MUSTER_POSTGRES_URL: await postgresUrl() } });
-    await world.join(
-      'ann',
-      workflow('invoice', (_, flow) => flow.event('paid').then(() => 'booked')),
-    );
+    await world.join('ann', [workflow('invoice', (_, flow) => flow.event('paid').then(() => 'booked'))]);
     shop = await ReplyPublisher.open(world, 'shop');
     rival = await ReplyPublisher.open(world, 'rival');
   });
