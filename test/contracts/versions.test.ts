@@ -33,6 +33,7 @@ const SUBMITTED = ['run', 'schedule', 'limit', 'pattern'];
 /** Produced and printed by one process, for people and for programs that select the fields they need. */
 const PRINTED = [
   'task-reply',
+  'run-reply',
   'agent-record',
   'task-record',
   'run-record',
@@ -73,6 +74,7 @@ const task = {
   retry,
   not_before: AT,
   deadline_at: AT,
+  expiration_ms: 60_000,
   unique: { key: 'k', for: 60 },
   schedule: { name: 'nightly', at: AT },
   workflow_type: 'release',
@@ -102,6 +104,7 @@ const large = {
   parameters_blob: { blob: 'store/root/name', size: 2_000_000, sha256: 'ab'.repeat(32), digest: 'd' },
 };
 const debounced = { capability: 'review', unique: { key: 'k', debounce_ms: 5000, max_wait_ms: 60_000 } };
+const replacing = { capability: 'review', unique: { key: 'k', replace: true }, replaceable: true };
 const published = { capability: 'review', delay_ms: 1, deadline_ms: 2, budget: { usd: 1 }, on_budget_spent: 'ask' };
 const refused = { code: 'ECONNREFUSED', message: 'refused' };
 const error = {
@@ -121,6 +124,7 @@ const capability = {
   workflow_versions: ['2', '1'],
   route_by: 'language',
   timeout_ms: 60_000,
+  expiration_ms: 60_000,
   tags: ['t'],
   retry,
   breaker,
@@ -153,7 +157,7 @@ const card = {
  * Samples with all fields, in addition to the contract's examples. A field that appears in neither fails a test below.
  */
 const WHOLE: Readonly<Record<string, readonly object[]>> = {
-  task: [task, published, debounced, large],
+  task: [task, published, debounced, replacing, large],
   capability: [capability],
   agent: [card],
   report: [
@@ -161,6 +165,7 @@ const WHOLE: Readonly<Record<string, readonly object[]>> = {
     { type: 'agent.heartbeat', agent_id: 'ann', in_flight: 1, holding: ['a'] },
     { type: 'task.progressed', task_id: 'a', agent_id: 'ann', attempt: 2, fraction: 1, note: 'n' },
     { type: 'task.completed', task_id: 'a', agent_id: 'ann', attempt: 2, output: {} },
+    { type: 'task.skipped', task_id: 'a', agent_id: 'ann', attempt: 2, reason: 'nothing to do' },
     {
       type: 'task.failed',
       task_id: 'a',
@@ -227,6 +232,7 @@ const WHOLE: Readonly<Record<string, readonly object[]>> = {
   'run-response': [
     { status: 'refused', error },
     { status: 'accepted', run: 'r', tasks: [], omitted_tasks: 100_000 },
+    { status: 'accepted', run: 'r', tasks: ['r.a'], deduplicated: true },
   ],
   outcome: [{ id: 'a', status: 'dead', reason: 'timeout', attempt: 1, agent: 'ann-1', output: 1, error, untrusted }],
 };
@@ -336,8 +342,9 @@ describe.each(RELEASES)('release %s', (release) => {
 
     it('requires no field that this version omits', () => {
       const back = schemaChanges({ schema: schemaNow(name) }, { schema: before }, 'sent');
-      // The previous version ignores fields that it does not know.
-      expect(back.filter((change) => !change.endsWith('is gone'))).toEqual([]);
+      // The previous version ignores fields that it does not know. An agent sends the new report only if its code skips.
+      const added = name === 'report' ? ['/type does not take "task.skipped"'] : [];
+      expect(back.filter((change) => !change.endsWith('is gone'))).toEqual(added);
     });
 
     it("accepts this version's messages", () => {

@@ -44,11 +44,13 @@ import type { CapabilityContract } from '../../core/tasks/capability-contract.js
 import {
   type ApproveOptions,
   type RefuseOptions,
+  type ResolveOptions,
   type RunHandle,
+  type RunOptions,
   type SubmitOptions,
   TaskHandle,
 } from '../../core/tasks/client.js';
-import type { Run, RunSpec, Task, TaskOutcome } from '../../core/tasks/contract.js';
+import type { Run, Task, TaskOutcome } from '../../core/tasks/contract.js';
 import { failureOfOutcome } from '../../core/tasks/read-result.js';
 import type { LabelFilter, TaskListOptions } from '../../core/tasks/views/list.js';
 import { type ReadyForWork, readyForWork } from '../../core/tasks/views/ready.js';
@@ -71,7 +73,7 @@ import type { WaitingApproval } from '../../modules/views/tasks/contract.js';
 import type { TaskTree } from '../../modules/views/tree/contract.js';
 import type { Instance } from '../instance.js';
 import { ARITIES, checkClientArguments, withCheckedArguments } from './arguments.js';
-import { approveTask, cancelRun, cancelTask, refuseTask, setPriority } from './control.js';
+import { approveTask, cancelRun, cancelTask, refuseTask, resolveTask, setPriority } from './control.js';
 import { type PublishOptions, publishEvent, subscribeTo } from './events.js';
 import { FEATURES } from './features.js';
 import { awaitRun, awaitTask } from './outcomes.js';
@@ -278,8 +280,8 @@ export class Client {
     return submitOne(this.#scope, capability, input, options);
   }
 
-  /** Submits a run atomically. `spec` is described by schemas/run.json. */
-  async run(spec: RunSpec): Promise<RunHandle> {
+  /** Submits a run atomically. Its tasks take the options of submit(). */
+  async run(spec: RunOptions): Promise<RunHandle> {
     return submitRun(this.#scope, spec);
   }
 
@@ -367,10 +369,28 @@ export class Client {
   }
 
   /**
-   * Changes the priority of a task that has not started or is between attempts. Its later attempts and new descendants
-   * have that priority too. Resolves to the previous one. Rejects with PRIORITY_FIXED if it is running or has ended.
+   * Skips an unfinished or dead task. Its dependents run without its result, also if they have failed with it, and its run
+   * does not fail. A running handler is aborted. A task that waits for dependencies is skipped once they have completed.
+   * Resolves to false if it was skipped before. Rejects with OUTCOME_FIXED if it has ended otherwise.
    */
-  async setPriority(task: TaskHandle | string, priority: PriorityInput): Promise<Priority> {
+  async skip(task: TaskHandle | string, options: ResolveOptions): Promise<boolean> {
+    return resolveTask(this.#scope, task, options);
+  }
+
+  /**
+   * Like skip(), but the task completes with `result`. Rejects with INVALID_INPUT if that does not match the output
+   * schema that the agents of its capability declare.
+   */
+  async complete<Out>(task: TaskHandle<Out> | string, result: NoInfer<Out>, options: ResolveOptions): Promise<boolean> {
+    return resolveTask(this.#scope, task, options, { result });
+  }
+
+  /**
+   * Changes the priority of a task that has not started or is between attempts. Its later attempts and new descendants
+   * have that priority too. For a run, changes all such tasks, and those that are added later. Resolves to the previous
+   * priority. Rejects with PRIORITY_FIXED if the task is running, or the task or run has ended.
+   */
+  async setPriority(task: TaskHandle | RunHandle | string, priority: PriorityInput): Promise<Priority> {
     return setPriority(this.#scope, task, priority);
   }
 

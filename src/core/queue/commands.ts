@@ -6,8 +6,9 @@ import { errorRecord } from '../../base/errors/record.js';
 import type { TaskMessage, TaskReason } from '../tasks/contract.js';
 import type { Redrive, RedriveAnswer } from './dead-letters/task-store.js';
 import type { QueueCommandsDeps } from './deps.js';
+import { Replacements } from './graph/cancellation/replacement.js';
 import { BY_DEADLINE } from './graph/cancellation/rules.js';
-import type { AsSelected, CancelOptions, Marked } from './graph/cancellation/store.js';
+import type { AsSelected, CancelAnswer, CancelOptions, Marked } from './graph/cancellation/store.js';
 import { type Cancelled, TreeCanceller } from './graph/cancellation/sweep.js';
 import { Submissions } from './submit/submissions.js';
 import { TaskNotFound } from './task/errors.js';
@@ -31,6 +32,7 @@ export class QueueCommands {
   readonly #deps: QueueCommandsDeps;
   readonly submissions: Submissions;
   readonly trees: TreeCanceller;
+  readonly replacements: Replacements;
 
   constructor(deps: QueueCommandsDeps) {
     this.#deps = deps;
@@ -42,6 +44,12 @@ export class QueueCommands {
       backup,
       findUndoable: (workflow, ids) => deps.history.findUndoable(workflow, ids),
       end: async (id, reason, note, by) => (await this.#end(id, { reason, note, by })).cancelled,
+    });
+    this.replacements = new Replacements({
+      tasks,
+      emitter,
+      trees: this.trees,
+      release: (ready) => this.release(ready),
     });
   }
 
@@ -87,13 +95,22 @@ export class QueueCommands {
     if (state === 'cancelled')
       this.#deps.emitter.emit('task.cancelled', { task: id, capability, reason, ...(by !== undefined && { by }) });
     else this.#deps.emitter.emit('task.dead', { task: id, capability, reason, attempt: 0, error: reason });
-    await Promise.all([this.#deps.history.end(id), this.dispatchReleased(answer.released, onEnded)]);
-    if (answer.state === 'suspended' || answer.state === 'running') await this.#deps.closeHandoffs(id);
+    await this.followEnd(id, answer, onEnded);
     return { cancelled: true, state, marked: answer.marked };
   }
 
+  /** Carries out the consequences of ending a task from outside its handler. `state` is its previous one. */
+  async followEnd(
+    id: string,
+    { state, released }: Pick<CancelAnswer, 'state' | 'released'>,
+    onEnded?: (id: string) => void,
+  ): Promise<void> {
+    await Promise.all([this.#deps.history.end(id), this.dispatchReleased(released, onEnded)]);
+    if (state === 'suspended' || state === 'running') await this.#deps.closeHandoffs(id);
+  }
+
   /**
-   * Ends a task whose published message has expired, unless it has started or has been replayed. `fingerprint`: of a
+   * Ends a task that has expired, unless it has started or has been replayed. `fingerprint`: of a
    * message that has reached its `expiration` in a queue.
    */
   async expire(id: string, fingerprint?: string): Promise<void> {
@@ -103,7 +120,7 @@ export class QueueCommands {
     const { not_before, unique } = JSON.parse(body ?? '{}') as TaskMessage;
     if ((not_before ?? unique?.debounce_ms) !== undefined) return tasks.messageGone(id);
     const reason = 'deadline';
-    const note = `Task ${id} did not start within the 'expiration' of its AMQP message.`;
+    const note = `Task ${id} did not start within its expiration.`;
     const answer = await tasks.cancel(id, {
       state: 'dead',
       reason,
@@ -192,7 +209,8 @@ export class QueueCommands {
         this.#deps.backup?.ended(task, capability);
         if (end.state === 'dead')
           this.#deps.emitter.emit('task.dead', { task, capability, reason, attempt: 0, error: reason });
-        else this.#deps.emitter.emit('task.cancelled', { task, capability, reason });
+        else if (end.state === 'cancelled') this.#deps.emitter.emit('task.cancelled', { task, capability, reason });
+        else this.#deps.emitter.emit('task.completed', { task, capability, attempt: 0, agent: '', duration_ms: 0 });
       }
       if (!step.more) return;
       // Backpressure: while RabbitMQ confirms slowly, the remaining dependents wait in Redis, not in memory.

@@ -19,6 +19,8 @@ import { lockName } from '../policies/locks/contract.js';
 import { requiredTags } from '../queue/routing/contract.js';
 import { untrusted } from '../queue/task/untrusted/contract.js';
 
+export { isSkipped } from '../../base/skipped.js';
+
 /** All task states; the last three are final. 'dispatched' is a ready task that is in a queue of RabbitMQ or Redis. */
 export const TASK_STATES = [
   'blocked',
@@ -45,7 +47,7 @@ export function isFinal(state: TaskState): state is FinalState {
 /** What happens to a dependent if its dependency does not complete. */
 export const failureRule = z.enum(['fail', 'skip', 'continue']).meta({
   description:
-    'fail: the dependent fails too; skip: it is cancelled as skipped; continue: it runs without the result of the dependency.',
+    'fail: the dependent fails too; skip: it is cancelled as skipped; continue: it runs without the result of the dependency. If the dependency has ended its branch, the dependent is skipped under fail too.',
 });
 export type FailureRule = z.infer<typeof failureRule>;
 
@@ -90,6 +92,10 @@ const debounceMs = z.int().min(1).max(604_800_000);
 
 export const uniqueness = z.strictObject({
   key: z.string().min(1).max(256).meta({ description: 'Any string. Keys are scoped to the capability.' }),
+  replace: z.boolean().optional().meta({
+    description:
+      'If true, the submission cancels the holder of the key with its descendants, and starts once their code has returned.',
+  }),
   for: z
     .union([z.enum(['until_started', 'until_finished']), z.number().positive().max(604_800)])
     .optional()
@@ -109,7 +115,7 @@ export type Uniqueness = z.infer<typeof uniqueness>;
 const uniqueOf = <T extends z.ZodType>(schema: T) =>
   schema.optional().meta({
     description:
-      'While a task of this capability holds the key, submitting another with the same key stores nothing and returns that task.',
+      'While a task of this capability holds the key, submitting another with the same key stores nothing and returns that task, unless it has `replace`.',
   });
 
 const weightedLimit = z.strictObject({
@@ -190,6 +196,14 @@ export const sourceId = z
     description: 'The id of the message or webhook from which a trigger started the task, or its idempotency key.',
   });
 
+/** At most 100 years. */
+const relativeMs = z.number().min(0).max(3_155_760_000_000);
+
+export const expirationMs = relativeMs.min(1).meta({
+  description:
+    'The task becomes dead if it has not started within this many ms. The time counts from the end of its dependencies and its delay.',
+});
+
 const taskFields = {
   capability: name.meta({ description: 'The capability that an agent must offer to run the task.' }),
   /** The priority, as for submit(). */
@@ -215,6 +229,7 @@ const taskFields = {
   /** The earliest time at which the task may start. */
   not_before: timestamp.optional(),
   deadline_at: timestamp.optional().meta({ description: 'The task becomes dead if it has not finished by this time.' }),
+  expiration_ms: expirationMs.optional(),
   step: z.string().min(1).max(MAX_STEP).optional().meta({
     description: 'The name of the task in its tree: the workflow step, subtask key or graph node that submitted it.',
   }),
@@ -223,9 +238,6 @@ const taskFields = {
     .optional()
     .meta({ description: 'If true, the task and its descendants continue when the tree above it is cancelled.' }),
 } as const;
-
-/** At most 100 years. */
-const relativeMs = z.number().min(0).max(3_155_760_000_000);
 
 /** One task of a run, as submitted by a client. Unknown fields are rejected to catch typos. */
 export const taskSpec = z.strictObject({
@@ -254,10 +266,37 @@ export const singleTaskSpec = taskSpec.extend({
 });
 export type SingleTaskSpec = z.infer<typeof singleTaskSpec>;
 
+const runName = z
+  .string()
+  .min(1)
+  .max(200)
+  .refine((text) => !/[\p{Cc}\p{Surrogate}]/u.test(text), { error: 'it contains a control character' })
+  .meta({ description: 'The title of the run in the dashboard, the CLI and notifications. It need not be unique.' });
+
 /** A run: tasks and their dependencies. Submitted by SDK, CLI or HTTP, or published to `muster.submit`. */
 export const runSpec = z.strictObject({
   /** The id of the run. Default: a generated id. */
   id: runId.optional(),
+  name: runName.optional(),
+  priority: priorityInput
+    .optional()
+    .meta({ description: 'The priority of its tasks that state none, including those that are added later.' }),
+  deadline_at: timestamp
+    .optional()
+    .meta({ description: 'Its tasks become dead if they have not finished by this time.' }),
+  deadline_ms: relativeMs
+    .optional()
+    .meta({ description: 'Instead of `deadline_at`: the time from its first submission to the deadline.' }),
+  unique: z
+    .strictObject({
+      key: uniqueness.shape.key.meta({ description: 'Any string. All runs of a tenant share the keys.' }),
+      replace: uniqueness.shape.replace,
+    })
+    .optional()
+    .meta({
+      description:
+        'While an unfinished run holds the key, submitting another stores nothing and returns that run, unless it has `replace`.',
+    }),
   /** Submitting the same run again with this key returns the original run. */
   idempotency_key: z.string().min(1).max(256).optional(),
   parent: parentTask,
@@ -315,6 +354,10 @@ export const taskMessage = z.looseObject({
   }),
   labels: labels.optional().meta({ description: 'The labels of the task, including inherited ones.' }),
   budgeted: z.boolean().optional().meta({ description: 'True if the root of the task has a budget.' }),
+  replaceable: z
+    .literal(true)
+    .optional()
+    .meta({ description: 'Set by Muster if the task, its run or a task above it has `unique.replace`.' }),
   results_of: z
     .array(z.looseObject({ key: z.string(), task: taskId }))
     .optional()
@@ -350,9 +393,15 @@ export const TASK_REASONS = [
   'cancelled_by_request',
   'tree_cancelled',
   'refused',
+  'replaced',
+  'skipped',
+  'skipped_by_request',
 ] as const;
 export const taskReason = z.enum(TASK_REASONS);
 export type TaskReason = z.infer<typeof taskReason>;
+
+export const MAX_SKIP_REASON = 1000;
+export const skipReason = z.string().min(1).max(MAX_SKIP_REASON).meta({ description: 'The reason, for people.' });
 
 /** An attempt that did not complete: its handler failed, it timed out, or its agent was lost. */
 export const pastAttempt = z.strictObject({
@@ -383,7 +432,7 @@ export const task = z.strictObject({
   priority: z.enum(['P0', 'P1', 'P2', 'P3']),
   /** Its state. */
   status: taskState,
-  /** Why it is dead or cancelled. docs/errors.md lists the reasons. */
+  /** Why it is dead or cancelled, or that an operator has completed it. docs/errors.md lists the reasons. */
   reason: z.string().optional(),
   attempt: z.int().min(0).meta({ description: 'The number of the current or last attempt; 0 before the first.' }),
   /** The number of failed attempts after which it is dead. */
@@ -460,7 +509,7 @@ export const task = z.strictObject({
   agent: z.string().optional().meta({ description: 'The instance that runs the task, or ran it last.' }),
   waiting_for: z.array(z.string()).meta({
     description:
-      'What a blocked or suspended task waits for, at most 100. Blocked: keys of tasks of its run, #approval and #order. Suspended: ids of tasks, #run:<id> and #approval:<key>.',
+      'What a blocked or suspended task waits for, at most 100. Blocked: keys of tasks of its run, #approval, #order, #replaced, and #outcome if it will end without running once those tasks have. Suspended: ids of tasks, #run:<id> and #approval:<key>.',
   }),
   /** Its dependencies, each with its failure rule. */
   after: z.array(z.strictObject({ task: z.string(), on_failure: failureRule })),
@@ -495,6 +544,10 @@ export const task = z.strictObject({
   due_at: z.string().optional().meta({ description: 'When a scheduled, retrying or suspended task becomes ready.' }),
   /** The time by which it must finish. */
   deadline_at: z.string().optional(),
+  /** How long it may wait for its first attempt: its own option, or the default of its capability. */
+  expiration_ms: z.number().optional(),
+  /** The time by which its first attempt must start. Absent while it has open dependencies, and once it has started. */
+  expires_at: z.string().optional(),
   /** Its W3C trace context. */
   traceparent: z.string().optional(),
 });
@@ -524,13 +577,21 @@ export type TaskOutcome = z.infer<typeof taskOutcome>;
 export const run = z.strictObject({
   /** The id of the run. */
   id: runId,
+  /** The name that it was submitted with. */
+  name: z.string().optional(),
+  /** The priority of its tasks that state none. */
+  priority: z.enum(PRIORITIES).optional(),
+  /** The time by which its tasks must finish. */
+  deadline_at: z.string().optional(),
+  replaceable: z.literal(true).optional().meta({ description: 'Set if it was submitted with `unique.replace`.' }),
+  replaced_by: runId.optional().meta({ description: 'The newer run with its unique key that has replaced it.' }),
   /** 'open' means that it is still being submitted. */
   status: z.enum(['open', 'running', 'completed', 'failed']),
   /** The number of its tasks. */
   total: z.int(),
   /** How many of them have ended. */
   done: z.int(),
-  /** How many of them are dead or cancelled. */
+  /** How many of them are dead or cancelled, except the skipped ones. */
   failed: z.int(),
   /** The labels of the run. */
   labels: z.record(z.string(), z.string()),

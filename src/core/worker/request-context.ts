@@ -23,6 +23,7 @@ import { acquiredBy, readBy, strictest, type Untrusted, untrustedFrom } from '..
 import { chainText, guardOf } from '../queue/task/untrusted/rules.js';
 import type { requestSteps } from '../workflows/engine/request-steps.js';
 import type { Context, Log } from './attempt/context.js';
+import { unknownKey } from './attempt/dependencies.js';
 import type { Offer } from './capability.js';
 import { Directory } from './workspace/directory.js';
 
@@ -216,8 +217,16 @@ export class RequestContext implements Context {
   readonly markUntrusted = async (source: string): Promise<void> =>
     this.acquire(readBy(this.#offer.name, untrustedFrom(String(source))));
 
+  async dependency(key: string): Promise<never> {
+    throw unknownKey(key, []);
+  }
+
   async dependencies(): Promise<Record<string, unknown>> {
     return {};
+  }
+
+  skip(): never {
+    throw NotSupported('A request cannot be skipped', 'Return a result, or throw an error');
   }
 
   async extend(): Promise<void> {

@@ -15,6 +15,7 @@ import { HTTP_ALTERNATIVES } from '../../base/wire/task-alternatives.js';
 import { logsOfFailure } from '../../core/data/output/logs/read.js';
 import { VALUE_ERRORS } from '../../core/data/values/errors.js';
 import { ownCost } from '../../core/policies/costs/read.js';
+import { requireOwnWork } from '../../core/policies/untrusted/operator-actions.js';
 import { ownersOfParent } from '../../core/queue/submit/parent.js';
 import { TaskNotFound } from '../../core/queue/task/errors.js';
 import { readLabels } from '../../core/queue/task/labels.js';
@@ -132,10 +133,10 @@ const changed = (action: string, id: string): Change => ({
   },
 });
 
-/** `outcome`: the field of the response that tells whether the task was waiting for this approval. */
+/** `outcome`: the field of the response that tells whether the decision has had an effect. */
 const decided = (
   action: string,
-  outcome: 'approved' | 'refused',
+  outcome: 'approved' | 'refused' | 'changed',
   { task_id: id, key, question }: { task_id: string; key?: string | undefined; question?: string | undefined },
   reason: string | undefined,
 ): Change => ({
@@ -295,15 +296,19 @@ export const cancelTask = operation({
   scope: OF_DESCENDANTS,
   summary: 'Cancel a task and its descendants',
   description:
-    'The task may have finished. Queued descendants never start, running ones are aborted, and new ones are refused. Detached tasks and compensation continue. Dependents follow their failure rules.',
+    'The task may have finished. Queued descendants never start, running ones are aborted, and new ones are refused. Detached tasks and compensation continue. Dependents follow their failure rules. The id of a run cancels all its tasks, which count as descendants.',
   params,
   output: cancelled,
   answer: 'Whether the task was cancelled, its state, and the number of cancelled descendants.',
   errors: ['TASK_NOT_FOUND'],
   changes: ({ task_id: id }) => changed('task.cancel', id),
   async run({ client }, { task_id: id }) {
-    if (await isRun(client, id)) throw InvalidInput('The id', `'${id}' is a run of several tasks; cancel it as a run`);
-    return { id, ...(await client.cancel(id)) };
+    if (!(await isRun(client, id))) return { id, ...(await client.cancel(id)) };
+    const { ports, taskCommands } = client.instance;
+    await requireOwnWork(ports.tasks, client.callerContext, { run: id });
+    const { cancelled: tasks, descendants } = await taskCommands.trees.cancelRun(id, client.identity);
+    const state = (await ports.tasks.findRun(id))?.status === 'completed' ? 'completed' : 'cancelled';
+    return { id, cancelled: tasks > 0, state, descendants: tasks + descendants };
   },
 });
 
@@ -320,9 +325,9 @@ export const setTaskPriority = operation({
   command: 'task priority',
   role: 'operator',
   scope: OF_TASK,
-  summary: 'Change the priority of a waiting task',
+  summary: 'Change the priority of a waiting task, or of a run',
   description:
-    'The task has not started, or is between attempts. Its later attempts and new descendants have the new priority.',
+    'The task has not started, or is between attempts. Its later attempts and new descendants have the new priority. The id of a run changes all such tasks of the run, and those that are added later.',
   params,
   input: z.strictObject({ priority: priorityInput }),
   output: gives(
@@ -335,13 +340,11 @@ export const setTaskPriority = operation({
     action: 'task.priority',
     object: id,
     async state({ tasks }) {
-      const found = await tasks.find(id);
+      const found = (await tasks.find(id)) ?? (await tasks.findRun(id));
       return found && { priority: found.priority };
     },
   }),
   async run({ client }, { task_id: id, priority }) {
-    if (await isRun(client, id))
-      throw InvalidInput('The id', `'${id}' is a run of several tasks; name one of its tasks`);
     return { id, priority: toPriority(priority), previous: await client.setPriority(id, priority) };
   },
 });
@@ -402,6 +405,64 @@ export const refuseTask = operation({
   },
 });
 
+const resolved = gives(
+  'ResolvedTask',
+  z.strictObject({
+    id: taskId,
+    changed: z.boolean().meta({ description: 'False if an earlier request has done the same.' }),
+    status: taskState.meta({ description: '`blocked` if the task ends only once its dependencies have completed.' }),
+  }),
+);
+const resolving = {
+  role: 'operator',
+  scope: OF_DESCENDANTS,
+  params,
+  output: resolved,
+  answer: 'The state of the task.',
+  errors: ['TASK_NOT_FOUND', 'OUTCOME_FIXED'],
+} as const;
+const resolveReason = remark.meta({ description: 'The reason, recorded in the journal.' });
+
+export const skipTask = operation({
+  ...resolving,
+  id: 'skipTask',
+  path: 'POST /api/v1/tasks/{task_id}/skip',
+  command: 'task skip',
+  summary: 'Skip an unfinished or dead task, and let its dependents run',
+  description:
+    'The task is cancelled with the reason `skipped_by_request`, which does not fail its run. A running handler is aborted, its descendants are cancelled, and its dead letter is removed.',
+  input: z.strictObject({ reason: resolveReason }),
+  changes: (given) => decided('task.skip', 'changed', given, given.reason),
+  async run({ client, actor: by, label: byLabel }, { task_id: id, reason }) {
+    await refuseRun(client, id);
+    return { id, changed: await client.skip(id, { reason, by, byLabel }), status: await statusOf(client, id) };
+  },
+});
+
+export const supplyResult = operation({
+  ...resolving,
+  id: 'supplyResult',
+  path: 'POST /api/v1/tasks/{task_id}/complete',
+  command: 'task complete',
+  summary: 'Complete an unfinished or dead task with a result, and let its dependents run',
+  description: 'Acts like a skip, but the task completes, with the reason `completed_by_request`.',
+  input: z.strictObject({
+    result: json.meta({ description: 'It must match the output schema that the agents of the capability declare.' }),
+    reason: resolveReason,
+  }),
+  carriesValues: true,
+  changes: (given) => decided('task.complete', 'changed', given, given.reason),
+  async run({ client, actor: by, label: byLabel }, { task_id: id, result, reason }) {
+    await refuseRun(client, id);
+    const changed = await client.complete(id, result, { reason, by, byLabel });
+    return { id, changed, status: await statusOf(client, id) };
+  },
+});
+
+async function refuseRun(client: Client, id: string): Promise<void> {
+  if (await isRun(client, id)) throw InvalidInput('The id', `'${id}' is a run of several tasks; name one of its tasks`);
+}
+
 async function statusOf(client: Client, id: string): Promise<TaskState> {
   const task = await findOrSurvivor(client.instance.ports.tasks, id);
   if (task === undefined) throw TaskNotFound(id);
@@ -437,6 +498,8 @@ export const operations = [
   listWaitingApprovals,
   approveTask,
   refuseTask,
+  skipTask,
+  supplyResult,
 ];
 
 export async function pageOfTasks(

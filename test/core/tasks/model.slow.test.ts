@@ -4,13 +4,14 @@ import * as fc from 'fast-check';
 import { verdictOf } from '../../../src/core/queue/attempt/rules/verdict.js';
 import type { NewTask } from '../../../src/core/queue/submit/store.js';
 import type { StoredState } from '../../../src/core/queue/task/rules/states.js';
-import { type FailureRule, isFinal } from '../../../src/core/tasks/contract.js';
+import { type FailureRule, isFinal, isSkipped } from '../../../src/core/tasks/contract.js';
 import { caseCount } from '../../support/seeds.js';
 import type { Command } from '../../support/store-commands.js';
 import { Chance, playRandom } from '../../support/task-commands.js';
 import { type EmbeddedTasks, embeddedTasks, type TaskModel, type TaskRecord } from '../../support/task-model.js';
 import { aContext, aTask, DIE } from '../../support/task-stage.js';
 import { TRANSITIONS } from '../../support/task-states.js';
+import { playReplacements } from './replacing-model.js';
 
 describe('the state transition table', () => {
   const isAllowed = (from: StoredState, to: StoredState) => (TRANSITIONS[from] as readonly string[]).includes(to);
@@ -38,6 +39,9 @@ describe('after any command', () => {
     for (const [record, { state, outcome }] of pairsOf(model, before)) {
       // A batch may move a task two steps: released and claimed, or claimed and handed back.
       if (!isFinal(state) || (record.state === state && record.outcome === outcome)) continue;
+      // An operator may also end a dead task in another way, and with it those that it revives.
+      if (command.do === 'resolve' && (state === 'dead' || before.tasks.get(record.task.id)!.failedDependencies > 0))
+        continue;
       if (command.do !== 'redrive' || record.outcome !== undefined) return broken(record);
     }
     return undefined;
@@ -92,7 +96,7 @@ describe('after any command', () => {
       if ((model.retention.get(id) ?? Number.POSITIVE_INFINITY) <= model.now) continue;
       const members = run.members.map((key) => model.tasks.get(key === '' ? id : `${id}.${key}`)!);
       const over = members.filter(({ state }) => isFinal(state));
-      const failed = over.filter(({ state }) => state !== 'completed').length;
+      const failed = over.filter((record) => record.state !== 'completed' && !isSkipped(record)).length;
       if (run.done !== over.length || run.failed !== failed) return run;
       if (run.state !== 'open' && (run.state === 'running') !== run.done < run.total) return run;
     }
@@ -111,7 +115,7 @@ describe('after any command', () => {
       released.add(record.identity);
       for (const { task: key, on_failure: rule } of record.task.dependencies) {
         const parent = model.tasks.get(key === '' ? record.run : `${record.run}.${key}`);
-        if (parent === undefined || parent.state === 'completed') continue;
+        if (parent === undefined || parent.state === 'completed' || parent.reason === 'skipped_by_request') continue;
         // It counts as ended even if redriven later: a dependent that continued without it does not wait again.
         if (rule !== 'continue' || !(isFinal(parent.state) || ended.has(parent.identity))) return broken(record);
       }
@@ -202,6 +206,16 @@ describe('at the end', () => {
         );
       }),
       { numRuns: caseCount(100) },
+    );
+  });
+
+  it('only the newest of the runs that replace each other has started tasks, whoever crashes', async () => {
+    await fc.assert(
+      fc.property(seeds, async ([shape, size, order]) => {
+        const chance = new Chance(shape);
+        await playReplacements(new Chance(order), () => randomRun(chance, 1 + (size % 6), RULES), 40);
+      }),
+      { numRuns: caseCount(25) },
     );
   });
 

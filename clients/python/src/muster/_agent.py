@@ -52,6 +52,7 @@ def _record(
     untrusted: Guard | None,
     limits: Sequence[str],
     route_by: str | None,
+    expiration: Duration | None,
     breaker: Breaker | Literal[False] | None,
 ) -> dict[str, Any]:
     """A capability in the agent's card."""
@@ -67,6 +68,7 @@ def _record(
         accepts_untrusted=untrusted == "allow" or None,
         limits=([limits] if isinstance(limits, str) else list(limits)) or None,
         route_by=route_by,
+        expiration_ms=None if expiration is None else seconds(expiration) * 1000,
         breaker=breaker and breaker.to_json(),
     )
 
@@ -164,6 +166,7 @@ class Agent(Listeners):
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
         route_by: str | None = None,
+        expiration: Duration | None = None,
         breaker: Breaker | Literal[False] | None = None,
     ) -> Callable[[F], F]: ...
     def capability(
@@ -180,12 +183,13 @@ class Agent(Listeners):
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
         route_by: str | None = None,
+        expiration: Duration | None = None,
         breaker: Breaker | Literal[False] | None = None,
     ) -> Any:
         """Offers a function as a capability. Its name, docstring and type hints describe the capability.
 
-        An `async def` runs on the event loop, and a `def` in a thread. `timeout` and `retry` apply to tasks that have
-        none of their own. `expose` offers it to callers outside the fleet: `["a2a", "mcp"]`, or
+        An `async def` runs on the event loop, and a `def` in a thread. `timeout`, `expiration` and `retry` apply to
+        tasks that have none of their own. `expose` offers it to callers outside the fleet: `["a2a", "mcp"]`, or
         `{"protocols": ["mcp"], "budget": {"usd": 1}}`.
 
         With `executor="process"`, the function runs in a child process, which a timeout or cancellation kills.
@@ -207,7 +211,9 @@ class Agent(Listeners):
             if executor == "process":
                 self._processes.add(signature.name, function)
                 invoke = self._processes.invoke
-            record = _record(signature, description, tags, retry, expose, untrusted, limits, route_by, breaker)
+            record = _record(
+                signature, description, tags, retry, expose, untrusted, limits, route_by, expiration, breaker
+            )
             if timeout is not None:
                 record = {**record, "timeout_ms": seconds(timeout) * 1000}
             offer = Offer(record, invoke, None if timeout is None else seconds(timeout))
@@ -231,6 +237,7 @@ class Agent(Listeners):
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
         route_by: str | None = None,
+        expiration: Duration | None = None,
         breaker: Breaker | Literal[False] | None = None,
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
@@ -249,6 +256,7 @@ class Agent(Listeners):
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
         route_by: str | None = None,
+        expiration: Duration | None = None,
         breaker: Breaker | Literal[False] | None = None,
         version: str = "1",
         previous: Mapping[str, Callable[..., Any]] | None = None,
@@ -275,7 +283,7 @@ class Agent(Listeners):
             workflow = Workflow(name or function.__name__, {version: function, **(previous or {})}, strict, renew_keys)
             tagged = [*tags, "workflow"]
             record = _record(
-                workflow.signature, description, tagged, retry, expose, untrusted, limits, route_by, breaker
+                workflow.signature, description, tagged, retry, expose, untrusted, limits, route_by, expiration, breaker
             )
             record["workflow_versions"] = [version, *(previous or {})]
             self._offer(Offer(record, workflow.invoke))

@@ -29,6 +29,9 @@ export type RenderReply = (
   reply: object,
 ) => { readonly body: string; readonly contentType: string };
 
+/** Builds the reply to a run. Resolves to undefined while the run is unfinished. */
+export type ReadRunReply = (id: string) => Promise<Pick<ReservedReply, 'outcome' | 'traceparent'> | undefined>;
+
 interface ReplySenderDeps {
   readonly bus: Bus;
   readonly tasks: ReplyStore;
@@ -38,16 +41,21 @@ interface ReplySenderDeps {
   readonly isForwarder: (login: string) => boolean;
   readonly render: RenderReply;
   readonly whyNotGranted: (destination: string) => Promise<string | undefined>;
+  readonly readRun: ReadRunReply;
 }
 
 /** Runs on every manager. */
-export function replySender({ ports, emitter, config }: CoreInstance, render: RenderReply): Service {
+export function replySender(
+  { ports, emitter, config }: CoreInstance,
+  render: RenderReply,
+  readRun: ReadRunReply,
+): Service {
   const { MUSTER_PREFIX: prefix } = config;
   // Without identities, Muster's processes send no user_id.
   const own = config.MUSTER_IDENTITY === 'off' ? '' : decodeURIComponent(brokerUserOf(config.AMQP_URL) ?? 'guest');
   const isForwarder = (login: string): boolean => login === own || isAgentUser(prefix, login);
   const whyNotGranted = (destination: string) => destinationProblem({ ports, config }, destination);
-  const deps = { bus: ports.bus, tasks: ports.tasks, emitter, prefix, isForwarder, render, whyNotGranted };
+  const deps = { bus: ports.bus, tasks: ports.tasks, emitter, prefix, isForwarder, render, whyNotGranted, readRun };
   const turn = async (signal: AbortSignal): Promise<void> => {
     while (await sendDueReplies(deps)) if (signal.aborted) return;
   };
@@ -60,7 +68,11 @@ async function sendDueReplies(deps: ReplySenderDeps): Promise<boolean> {
   if (deps.bus.state !== 'ready') return false;
   const due = await deps.tasks.reserveReplies(BATCH);
   if (due.length === 0) return false;
-  const settled = await Promise.all(due.map((reply) => send(deps, reply)));
+  const withOutcome = async (reply: ReservedReply) => ({
+    ...reply,
+    ...(reply.isRun && (await deps.readRun(reply.id))),
+  });
+  const settled = await Promise.all(due.map(async (reply) => send(deps, await withOutcome(reply))));
   await deps.tasks.settleReplies(settled);
   for (const problem of new Set(settled.flatMap(({ problem }) => problem ?? [])))
     reportFailure(deps.emitter, LOOP, problem);
@@ -88,7 +100,13 @@ async function send(deps: ReplySenderDeps, reserved: ReservedReply): Promise<Set
   try {
     const problem = request.granted && (await deps.whyNotGranted(queue));
     if (problem !== undefined) return { ...later, problem };
-    await publish(deps, { ...request, traceparent: request.traceparent ?? reserved.traceparent }, id, body);
+    await publish(
+      deps,
+      { ...request, traceparent: request.traceparent ?? reserved.traceparent },
+      id,
+      body,
+      reserved.isRun,
+    );
     return reserved;
   } catch (error) {
     if (propertyOf(error, 'code') !== 'UNROUTABLE') return { ...later, problem: errorMessage(error) };
@@ -119,6 +137,7 @@ async function publish(
   { queue, granted, correlationId, traceparent, format }: ReplyRequest,
   id: string | undefined,
   json: string,
+  isRun = false,
 ): Promise<void> {
   const sendAs = (reply: { readonly status: string }, text: string): Promise<void> => {
     const { body, contentType } = format === undefined ? { body: text, contentType: undefined } : render(format, reply);
@@ -127,7 +146,7 @@ async function publish(
       body: Buffer.from(body),
       contentType,
       correlationId: correlationId ?? id,
-      type: 'task_reply',
+      type: isRun ? 'run_reply' : 'task_reply',
       appId: 'muster',
       headers: { 'x-muster-status': reply.status, ...(traceparent && { traceparent }) },
       // Waiting for one publisher's full queue would delay the replies to all others.

@@ -16,6 +16,11 @@
 --   ordered: JSON, [order key, number of this call's tasks with it] for each key | ''
 --   watermark: as watermark.lua reads it
 --   subjects: for new work, JSON of the distinct [capability] or [capability, tenant] of its tasks | ''
+--   terms: JSON | '', with those of these that are set:
+--     fields: for the record of a new run: field, value, field, value ...
+--     unique: the digest of its unique key
+--     replaces: true if it replaces the holder of that key
+--     is_early: true if another caller must store the run
 --   shared: an argument count, then field, value, field, value ... for the record of every task
 -- Then records, as written by `chunkRun` in arguments.ts; '' where unset. A task:
 --   'T', key, body, deadline, "approval" if it needs one | "edges" if a 'D' record has all its dependencies, order key
@@ -28,6 +33,8 @@
 --   {"accepted", {tasks that are now ready}, {tasks that ended}, 1 if more dependents must be released | 0}
 --   {"archived", id}: the run or its root must be restored first
 --   {"duplicate"}: the same run was already submitted
+--   {"deduplicated", id of the run that holds the unique key}
+--   {"early"}: nothing speaks against the run, but it is not stored yet
 --   {"conflict"}: a different task or run has this id
 --   {"busy"}: another client is submitting the run, or it is being deleted
 --   {"tree_cancelled", top}: the task that submits it is in a cancelled tree
@@ -43,6 +50,7 @@
 -- @include core/queue/task/run-indexes
 -- @include core/ports/archive/marks
 -- @lazy merges
+-- @lazy replace
 -- @lazy core/queue/waits/suspended
 -- @lazy core/queue/task/untrusted/untrusted
 -- @include core/queue/graph/finish-task
@@ -54,15 +62,17 @@
 
 local run, mode, last, total, digest, owner, labels, assigns, indexes, same_tenant, lineage, ordered, watermark =
   unpack(ARGV, 4, 16)
-local subjects, shared = unpack(ARGV, 17, 18)
+local subjects, terms_json, shared = unpack(ARGV, 17, 19)
+local terms = terms_json == '' and {} or cjson.decode(terms_json)
 local archived = archived_among(run, indexes)
 if archived then return { 'archived', archived } end
-local FIRST_RECORD = 19 + shared
+local FIRST_RECORD = 20 + shared
 local run_key = KEY.run(run)
 local members = KEY.members(run)
-local status = redis.call('HGET', run_key, RUN.state)
--- For append: key -> state of each existing task that new tasks depend on.
-local states = {}
+local of_run = HMGET(run_key, RUN.state, RUN.unique, RUN.replaces)
+local status = of_run.state
+-- For append: key -> state and reason of each existing task that new tasks depend on.
+local states, reasons = {}, {}
 -- The marks of those that are untrusted.
 local marks = {}
 -- An expired run is deleted incrementally.
@@ -98,7 +108,11 @@ if mode == 'new' then
     return { status == 'open' and 'busy' or 'duplicate' }
   end
   if redis.call('EXISTS', KEY.task(run)) == 1 then return { 'conflict' } end
-  if digest ~= '' and lazy.merges.find(run) then return { 'conflict' } end
+  local survivor, merged_digest
+  if digest ~= '' then
+    survivor, merged_digest = lazy.merges.find(run)
+  end
+  if survivor then return merged_digest == digest and { 'deduplicated', survivor } or { 'conflict' } end
 elseif mode == 'more' then
   if status ~= 'open' or deleted then return { 'busy' } end
 else
@@ -121,11 +135,11 @@ else
       local entry = ARGV[j]
       local _, dependency = decode_edge(entry)
       if not new[dependency] and not states[dependency] then
-        local task = HMGET(KEY.task(join(run, dependency)), TASK.state, TASK.digest, TASK.untrusted)
+        local task = HMGET(KEY.task(join(run, dependency)), TASK.state, TASK.reason, TASK.digest, TASK.untrusted)
         -- A task restored from its message is not part of the run.
         local is_foreign = task.digest and dependency ~= ''
         if not task.state or is_foreign then return { 'unknown_dependency', key, dependency } end
-        states[dependency], marks[dependency] = task.state, task.untrusted
+        states[dependency], reasons[dependency], marks[dependency] = task.state, task.reason, task.untrusted
       end
     end
     i = following
@@ -134,6 +148,13 @@ end
 
 local cancelled_top = cancelled_above(lineage)
 if cancelled_top then return { 'tree_cancelled', cancelled_top } end
+
+-- A run takes its key with its last call, so every call checks that the key is free.
+local holder = terms.unique and not terms.replaces and redis.call('HGET', KEY.uniques, terms.unique)
+if holder then
+  if digest ~= '' then lazy.merges.record(run, holder, digest) end
+  return { 'deduplicated', holder }
+end
 
 if ordered ~= '' then
   for _, entry in ipairs(cjson.decode(ordered)) do
@@ -148,6 +169,8 @@ for _, subject in ipairs(subjects == '' and {} or cjson.decode(subjects)) do
   local refusal = policies.refusal({ capability = subject[1], tenant = subject[2], labels = labels }, {})
   if refusal then return refusal end
 end
+
+if terms.is_early then return { 'early' } end
 
 if mode == 'new' then
   redis.call(
@@ -170,7 +193,8 @@ if mode == 'new' then
     RUN.labels,
     labels,
     RUN.never_continues,
-    1
+    1,
+    unpack(terms.fields or {})
   )
   if same_tenant ~= '0' then redis.call('HSET', run_key, RUN.same_tenant, same_tenant) end
   redis.call('ZADD', KEY.runs, now, run)
@@ -179,9 +203,9 @@ if mode == 'new' then
 elseif mode == 'append' then
   if not status then
     -- A standalone task becomes the first task of a run.
-    local task = HMGET(KEY.task(run), TASK.state, TASK.owner, TASK.submitted_at, TASK.digest, TASK.parent, TASK.labels)
+    local task = read_task(run)
     local is_over = task.state == 'completed' or task.state == 'dead' or task.state == 'cancelled'
-    local has_failed = is_over and task.state ~= 'completed'
+    local has_failed = is_over and is_failure(task.state, task.reason)
     redis.call(
       'HSET',
       run_key,
@@ -241,7 +265,8 @@ end
 
 -- new_dependents: dependency key -> entries to add to its list of dependents.
 -- with_failed_dependency: new tasks with a dependency that is already dead or cancelled.
-local new_dependents, with_failed_dependency = {}, {}
+-- with_skipped_dependency: likewise, with one that has ended its branch.
+local new_dependents, with_failed_dependency, with_skipped_dependency = {}, {}, {}
 local may_continue = false
 -- Stores the dependencies ARGV[first..last] of a task. -> true if it waits for one of them
 local function add_dependencies(key, first, last)
@@ -253,13 +278,17 @@ local function add_dependencies(key, first, last)
     local state = states[dependency]
     after[#after + 1] = entry
     may_continue = may_continue or rule == 'c'
-    if state == 'completed' or (rule == 'c' and (state == 'dead' or state == 'cancelled')) then
+    local has_passed = is_passed(state, reasons[dependency])
+    if has_passed or (rule == 'c' and (state == 'dead' or state == 'cancelled')) then
       -- The dependency is already satisfied.
-      if state ~= 'completed' then redis.call('HSET', KEY.task(join(run, key)), TASK.continues, 1) end
+      if not has_passed then redis.call('HSET', KEY.task(join(run, key)), TASK.continues, 1) end
       if marks[dependency] then
         local untrusted = lazy.untrusted
         untrusted.set(join(run, key), untrusted.passed_on(join(run, dependency), marks[dependency]))
       end
+    elseif reasons[dependency] == 'skipped' then
+      with_skipped_dependency[#with_skipped_dependency + 1] = { key = key, dependency = dependency }
+      open[#open + 1] = dependency
     elseif state == 'dead' or state == 'cancelled' then
       with_failed_dependency[#with_failed_dependency + 1] =
         { key = key, rule = rule, dependency = dependency, state = state }
@@ -284,7 +313,11 @@ end
 local roots, free = {}, {}
 local keys = {}
 -- The shared fields, followed by those of the current task.
-local record = { TASK.state, 'blocked', TASK.submitted_at, NOW, TASK.in_run, '1', unpack(ARGV, 19, FIRST_RECORD - 1) }
+local record = { TASK.state, 'blocked', TASK.submitted_at, NOW, TASK.in_run, '1', unpack(ARGV, 20, FIRST_RECORD - 1) }
+local replaced_key = terms.replaces and terms.unique or of_run.replaces and of_run.unique
+if replaced_key then
+  record[#record + 1], record[#record + 2] = TASK.replaces, replaced_key
+end
 local SHARED_SIZE = #record
 
 local i = FIRST_RECORD
@@ -312,7 +345,10 @@ while ARGV[i] do
       if not waits then ask_for_approval(id, now) end
       waits = true
     end
-    if waits_for == 'approval' or order_key ~= '' then policies.changed(id) end
+    if waits_for == 'approval' or order_key ~= '' then
+      policies.changed(id)
+      if waits then lazy.begin_expiration_if_free(id) end
+    end
     if mode == 'append' then
       if not waits then free[#free + 1] = id end
     elseif following == dependencies and not waits then
@@ -338,10 +374,23 @@ end
 -- The initial tasks are dependents of the run itself, so the last call releases them like any others.
 if #roots > 0 then redis.call('RPUSH', KEY.dependents(run), unpack(roots)) end
 
+-- A run that replaces one of its own ancestors survives that cancellation.
+local function replace_predecessor()
+  local marked, root = lazy.replace.take(terms.unique, run), string.match(lineage, '^%S+')
+  for _, key in ipairs(marked[root or ''] and redis.call('LRANGE', members, 0, -1) or {}) do
+    lazy.cancel_marks.exempt(root, join(run, key))
+  end
+end
+
 local ready, ended, more = {}, {}, 0
 if last == '1' then
   local parents = {}
   if mode == 'append' then
+    for _, new in ipairs(with_skipped_dependency) do
+      local id = join(run, new.key)
+      local task = read_task(id)
+      if task.state == 'blocked' then skip_dependent(id, task, join(run, new.dependency), parents, ended) end
+    end
     for _, new in ipairs(with_failed_dependency) do
       local id = join(run, new.key)
       local key = KEY.task(id)
@@ -355,6 +404,7 @@ if last == '1' then
       if redis.call('HGET', KEY.task(id), TASK.state) == 'blocked' then unblock(id, ready) end
     end
   else
+    if terms.replaces then replace_predecessor() end
     mark_run_running(run)
     parents[1] = run
   end

@@ -21,6 +21,11 @@ export const UnknownDependency = defineError(
   (task: string, dependency: string) =>
     `Task '${task}' depends on '${dependency}', which is not a task of this run. Nothing was stored; use the key of a task in the same run.`,
 );
+export const NoDependencyResult = defineError(
+  'NO_DEPENDENCY_RESULT',
+  { status: 422, retryable: false },
+  (key: string, why: string, next: string) => `There is no result of '${key}': ${why}. Next: ${next}.`,
+);
 export const DuplicateTask = defineError(
   'DUPLICATE_TASK',
   { status: 409, retryable: false, exit: 'usage' },
@@ -143,6 +148,13 @@ export const UntrustedRefused = defineError(
   { status: 403, retryable: false },
   (capability: string, chain: string, isRequest?: boolean) =>
     `'${capability}' refuses untrusted ${isRequest ? 'requests' : 'work'}, and this came from ${chain}. ${isRequest ? "A request cannot wait for an approval: submit a task instead, or add untrusted: 'allow' to a capability that has no effects" : 'Review the input, and submit it yourself if it is safe'}.`,
+);
+
+export const OutcomeFixed = defineError(
+  'OUTCOME_FIXED',
+  { status: 409, retryable: false },
+  (id: string, why: string) =>
+    `Task '${id}' cannot be skipped or completed: ${why}. Nothing was changed; 'muster task why ${id}' has the details.`,
 );
 
 const WHY_FIXED: Readonly<Record<string, string>> = {

@@ -7,7 +7,7 @@ import { isRecord } from '../../../base/is-record.js';
 import { json } from '../../../base/json/value.js';
 import { agentName, runId, taskId } from '../../../base/names.js';
 import { agentCard } from '../../registry/contract.js';
-import { taskMessage, traceExtras } from '../contract.js';
+import { skipReason, taskMessage, traceExtras } from '../contract.js';
 
 const ofTask = {
   task_id: taskId,
@@ -82,6 +82,7 @@ export const report = z.discriminatedUnion('type', [
     note: z.string().max(500).optional(),
   }),
   z.looseObject({ type: z.literal('task.completed'), ...ofTask, output: json.optional() }),
+  z.looseObject({ type: z.literal('task.skipped'), ...ofTask, reason: skipReason }),
   z.looseObject({
     type: z.literal('task.failed'),
     ...ofTask,
@@ -124,6 +125,10 @@ export const runResponse = z.discriminatedUnion('status', [
     status: z.literal('accepted'),
     run: runId,
     tasks: z.array(taskId),
+    deduplicated: z
+      .literal(true)
+      .optional()
+      .meta({ description: 'Nothing was stored, because this run holds the same unique key.' }),
     omitted_tasks: z.int().optional().meta({
       description:
         'The number of tasks, if there are too many to list. `tasks` is then empty, and each id is `<run>.<key>`.',

@@ -3,7 +3,7 @@
 import type { TreeTask } from '../../../core/queue/task/lookup.js';
 import { RUN_PATTERN } from '../../../core/queue/task/rules/of-pattern.js';
 import type { CoreReader } from '../../../core/stores.js';
-import { isFinal, type Run } from '../../../core/tasks/contract.js';
+import { isFinal, isSkipped, type Run } from '../../../core/tasks/contract.js';
 import { findRoot } from '../../../core/tasks/views/list.js';
 import { type Pattern, pattern } from '../../automation/patterns/contract.js';
 import { readMembers } from '../tree/read.js';
@@ -56,15 +56,21 @@ async function readPatterns({ tasks: store }: Stores, tasks: readonly TreeTask[]
 
 const runsPattern = ({ capability, step }: TreeTask): boolean => capability === RUN_PATTERN && step !== 'undo';
 
-/** The id of a run may be generated, so a run is named by its type or its first capabilities. */
+/** The id of a run may be generated, so a run without a name is named by its type or its first capabilities. */
 function nameOfRun(root: string, top: readonly TreeTask[], run: Run | undefined): string {
   const names = [...new Set(top.map(({ capability }) => capability))];
-  return run?.labels.workflow_type ?? ((names.length > 3 ? [...names.slice(0, 3), '…'] : names).join(', ') || root);
+  return (
+    run?.name ??
+    run?.labels.workflow_type ??
+    ((names.length > 3 ? [...names.slice(0, 3), '…'] : names).join(', ') || root)
+  );
 }
 
 function stateOf(top: readonly TreeTask[], run: Run | undefined): Execution['state'] {
   if (run?.status === 'open' || top.some(({ status }) => !isFinal(status))) return 'running';
   if (top.some(({ status }) => status === 'dead')) return 'failed';
-  const isCancelled = top.some(({ status, reason }) => status === 'cancelled' && reason !== 'dependency_skipped');
+  const isCancelled = top.some(
+    (task) => task.status === 'cancelled' && task.reason !== 'dependency_skipped' && !isSkipped(task),
+  );
   return isCancelled ? 'cancelled' : 'completed';
 }

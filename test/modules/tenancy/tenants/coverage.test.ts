@@ -34,10 +34,11 @@ const REDIS = {
     'returnAddress archiveDue erasure streamCopier stoppedTenants tenantKeys endLog',
     'relays relayQuestions relayAnswer erasedEvents replies failedReplies commitMark referrers referred',
     'releases releaseCapabilities releaseRuns pinned traits kinds routes',
+    'replacing replaced successors namedEnds',
   ),
   expiringWithinAMinute: words('outageWait alarm unasked'),
   ofTheInstallation: words(
-    'stalled openings queued epoch pulse limits limit busOnly declaredLimits limitDeclarations refills learned',
+    'stalled openings queued epoch pulse limits limit busOnly expirations declaredLimits limitDeclarations refills learned',
     'choosing instances agents leftExposed leftGuards owners offers queues beat draining health paused gates pauses',
     'configurationChecks configurationBases configurationChange openBreakers lockInstances lockNumber lockRecovery',
     'shelves replay replays journalHead accessKeys blobLocation riskRules routingModes triggers recovery databaseProblem',

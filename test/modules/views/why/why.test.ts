@@ -128,6 +128,29 @@ const ended: readonly Case[] = [
     "Cancelled 5.0 s ago: it was skipped because of 'b' (failed, timeout).",
   ],
   [
+    'skipped',
+    'skipped by its handler',
+    snapshot({
+      status: 'cancelled',
+      reason: 'skipped',
+      attempt: 1,
+      error: { code: 'SKIPPED', message: 'up to date' },
+      finished_at: ago(5000),
+    }),
+    'Skipped 5.0 s ago: its handler ended the branch: up to date.',
+  ],
+  [
+    'skipped_by_request',
+    'skipped by an operator',
+    snapshot({
+      status: 'cancelled',
+      reason: 'skipped_by_request',
+      error: { code: 'SKIPPED', message: 'olga skipped it: flaky' },
+      finished_at: ago(5000),
+    }),
+    'Skipped 5.0 s ago: olga skipped it: flaky.',
+  ],
+  [
     'cancelled_by_request',
     'cancelled',
     snapshot({ status: 'cancelled', reason: 'cancelled_by_request', finished_at: ago(5000) }),
@@ -138,6 +161,15 @@ const ended: readonly Case[] = [
     'an ancestor was cancelled',
     snapshot({ status: 'cancelled', reason: 'tree_cancelled', finished_at: ago(5000) }, { mark }),
     "Cancelled 5.0 s ago: run 'r0' was cancelled with its descendants by ann.",
+  ],
+  [
+    'replaced',
+    'a newer run has its unique key',
+    snapshot(
+      { status: 'cancelled', reason: 'replaced', finished_at: ago(5000) },
+      { mark: { ...mark, by: 'its replacement r2' } },
+    ),
+    "Cancelled 5.0 s ago: run 'r0' was replaced by 'r2'.",
   ],
   [
     'cancelling',

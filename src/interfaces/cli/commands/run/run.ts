@@ -4,8 +4,9 @@ import type { Client } from '../../../../app/client/client.js';
 import { describeError } from '../../../../base/errors/describe.js';
 import { compact } from '../../../../base/objects.js';
 import type { Run, Task } from '../../../../core/tasks/contract.js';
+import { isSkipped } from '../../../../core/tasks/contract.js';
 import { attemptsBegun } from '../../../../core/tasks/rules/attempt-count.js';
-import { stateName } from '../../../../core/tasks/rules/state-names.js';
+import { stateNameOf } from '../../../../core/tasks/rules/state-names.js';
 import { readDuration } from '../../input/option-values.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, painted, table } from '../../output/output.js';
@@ -26,6 +27,7 @@ export async function run(output: Output, [file]: Args, options: Options): Promi
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
   return withStartingClient(output, options, async (client) => {
     const accepted = await client.run(spec);
+    if (accepted.deduplicated) output.note(`Nothing was stored, since run ${accepted.id} has this unique key.`);
     await warnIfNoAgent(
       output,
       client,
@@ -68,6 +70,7 @@ export function runText(state: Run | undefined, tasks: readonly Task[]): string[
       ? []
       : [
           `run ${state.id}  ${painted(state.status)}  ${state.done} of ${state.total} tasks finished, ${state.failed} failed`,
+          ...termsText(state),
           '',
         ];
   // Failed tasks come first.
@@ -77,7 +80,7 @@ export function runText(state: Run | undefined, tasks: readonly Task[]): string[
     .map((task) => [
       task.key === '' ? task.id : task.key,
       task.capability,
-      painted(stateName(task.status)),
+      painted(stateNameOf(task)),
       String(attemptsBegun(task)),
       task.error === undefined ? (task.reason ?? '') : describeError(task.error).split('\n')[0]!.slice(0, 100),
     ]);
@@ -89,8 +92,14 @@ export function runText(state: Run | undefined, tasks: readonly Task[]): string[
   ];
 }
 
+function termsText({ name, priority, deadline_at: deadline, replaced_by: successor }: Run): string[] {
+  const terms = [name, priority, deadline && `deadline ${deadline}`, successor && `replaced by ${successor}`];
+  const line = terms.filter((term) => term !== undefined).join('  ');
+  return line === '' ? [] : [line];
+}
+
 function rank(task: Task): number {
-  return task.status === 'dead' ? 0 : task.status === 'cancelled' ? 1 : 2;
+  return task.status === 'dead' ? 0 : task.status === 'cancelled' && !isSkipped(task) ? 1 : 2;
 }
 
 export function short(task: Task): Partial<Task> {

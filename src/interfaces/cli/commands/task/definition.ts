@@ -87,6 +87,18 @@ export function registerTasks(program: Command): void {
     .option('--tenant <name>', 'the tenant whose message id or idempotency key is meant')
     .runs(module, 'taskWhy');
   task
+    .command('try')
+    .summary('run a stored task on local code, and change nothing in the installation')
+    .description(
+      "run a stored task once on a file's code, in memory, with its input and its dependencies' results; exit 1 if it fails or keeps waiting. Nothing changes in the installation, but the code's calls to other services are real",
+    )
+    .argument('<id>', 'a task, or the id of its message or its idempotency key')
+    .argument('<file>', "the code, as for 'muster agent run', or a Python file with an Agent")
+    .option('--approve', 'give every approval that the code requests')
+    .option('--tenant <name>', 'the tenant whose message id or idempotency key is meant')
+    .option('--python <path>', 'the interpreter for a Python file (default: the virtual environment, or python3)')
+    .runs(() => import('./try.js'), 'taskTry');
+  task
     .command('logs')
     .argument('<id>', 'a task, or a run')
     .description('print the lines that the handler of a task has logged')
@@ -98,11 +110,11 @@ export function registerTasks(program: Command): void {
   task
     .command('cancel')
     .use(asRepair)
-    .argument('[id]', 'a task; omit it to select by filter')
+    .argument('[id]', 'a task or a run; omit it to select by filter')
     .description(
-      'cancel a task, or all that match a filter, with their descendants; dependents follow their failure rules',
+      'cancel a task, a run, or all that match a filter, with their descendants; dependents follow their failure rules',
     )
-    .option('--tree', 'accept the id of a run too, and succeed if the task has finished')
+    .option('--tree', 'succeed if the task has finished')
     .option('--run', 'cancel all unfinished tasks of its run, and their descendants')
     .runs(() => import('./repair.js'), 'taskCancel');
   task
@@ -120,10 +132,23 @@ export function registerTasks(program: Command): void {
     .runs(() => import('./repair.js'), 'taskRunNow');
   task
     .command('priority')
-    .argument('<id>', 'a task')
+    .argument('<id>', 'a task or a run')
     .argument('<priority>', 'P0 to P3, critical, high, medium, low, or 1 to 10')
-    .description('change the priority of a task that has not started or is between attempts')
+    .description('change the priority of a task that has not started or is between attempts, or of a whole run')
     .runs(module, 'taskPriority');
+  task
+    .command('skip')
+    .argument('<id>', 'an unfinished or dead task')
+    .description('skip a task; its dependents run without its result, and its run does not fail')
+    .requiredOption('--reason <text>', 'the reason, for the task and the journal')
+    .runs(() => import('./resolve.js'), 'taskSkip');
+  task
+    .command('complete')
+    .argument('<id>', 'an unfinished or dead task')
+    .description('complete a task with a result, in place of its handler')
+    .requiredOption('--result <json>', 'the result: JSON, @file, or - for stdin')
+    .requiredOption('--reason <text>', 'the reason, for the journal')
+    .runs(() => import('./resolve.js'), 'taskComplete');
   task
     .command('approve')
     .use(asDecision)

@@ -2,7 +2,6 @@
 
 import type { StoreReader } from '../../../../app/stores.js';
 import { describeError } from '../../../../base/errors/describe.js';
-import { InvalidInput } from '../../../../base/errors/errors.js';
 import { propertyOf } from '../../../../base/errors/record.js';
 import { inBatches } from '../../../../base/in-batches.js';
 import { TASK_ID_PATTERN } from '../../../../base/names.js';
@@ -22,7 +21,7 @@ import type { PastAttempt, Task } from '../../../../core/tasks/contract.js';
 import { findRefusal, refusedOutcome } from '../../../../core/tasks/refusals.js';
 import { attemptColumn, countedAttempt } from '../../../../core/tasks/rules/attempt-count.js';
 import { errorLine } from '../../../../core/tasks/rules/error-line.js';
-import { countsByName, stateName } from '../../../../core/tasks/rules/state-names.js';
+import { countsByName, stateNameOf } from '../../../../core/tasks/rules/state-names.js';
 import { findBySourceId, matchesText, resolveSourceId } from '../../../../core/tasks/source-id.js';
 import { findTasks } from '../../../../core/tasks/views/list.js';
 import { MAX_READY } from '../../../../core/tasks/views/ready.js';
@@ -111,7 +110,7 @@ function row(task: Task, nowMs: number): string[] {
     task.id,
     task.capability,
     task.priority,
-    painted(stateName(task.status)),
+    painted(stateNameOf(task)),
     attemptColumn(task),
     age,
     task.agent ?? '',
@@ -119,7 +118,12 @@ function row(task: Task, nowMs: number): string[] {
 }
 
 /** The id of a task or run always means that work. Any other word may be a source id. Rejects with ID_AMBIGUOUS. */
-async function idMeantBy(output: Output, { tasks }: StoreReader, word: string, options: Options): Promise<string> {
+export async function idMeantBy(
+  output: Output,
+  { tasks }: StoreReader,
+  word: string,
+  options: Options,
+): Promise<string> {
   const tenant = readTenant(text(options, 'tenant'));
   const own = TASK_ID_PATTERN.test(word) ? await findOwner(tasks, word) : undefined;
   if (own !== undefined && own.tenant === (tenant ?? own.tenant)) {
@@ -218,7 +222,7 @@ function taskText(task: ShownTask): string[] {
     ['capability', task.capability],
     ['moved from', task.moved_from?.join(', ')],
     ['priority', `${task.priority}${task.submitted_priority ? ` (submitted as ${task.submitted_priority})` : ''}`],
-    ['state', painted(stateName(task.status))],
+    ['state', painted(stateNameOf(task))],
     ['reason', task.reason],
     ['retired by', task.retired_by],
     [
@@ -256,6 +260,8 @@ function taskText(task: ShownTask): string[] {
     ['finished', task.finished_at],
     ['due', task.due_at],
     ['deadline', task.deadline_at],
+    ['expiration', task.expiration_ms === undefined ? undefined : formatDuration(task.expiration_ms)],
+    ['must start by', task.expires_at],
     ['trace', task.traceparent?.split('-')[1]],
     ['input', task.parameters_blob ? `${blobText(task.parameters_blob)}; --json prints it` : json(task.parameters)],
     ['result', task.result_blob ? `${blobText(task.result_blob)}; --json prints it` : json(task.result)],
@@ -268,14 +274,13 @@ export async function cancelById(output: Output, word: string, options: Options)
   const id = readTaskId(word);
   return withClient(async (client) => {
     const isWholeRun = await isRun(client, id);
-    if (options.run === true || (options.tree === true && isWholeRun)) {
+    if (options.run === true || isWholeRun) {
       const run = id.split('.', 1)[0]!;
       const answer = await perform(cancelRun, cliCaller(client), { run_id: run });
       const others = answer.descendants === undefined ? '' : `, and ${count(answer.descendants, 'descendant')}`;
       output.result(answer, () => `${answer.cancelled} tasks of run ${run} cancelled${others}`);
       return EXITS.ok.code;
     }
-    if (isWholeRun) throw InvalidInput('The id', `'${id}' is a run of several tasks; add --run to cancel all of them`);
     try {
       return reportCancelled(
         output,

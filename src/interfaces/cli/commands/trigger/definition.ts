@@ -42,6 +42,7 @@ export function registerTriggers(program: Command): void {
       '-p, --priority <class>',
       "P0 (most urgent) to P3, critical to low, 1-10, or a template (default: the message's, or P2)",
     )
+    .option('--expiration <duration>', 'do not start a task after it has waited this long')
     .option('--order-key <key>', 'run each task after all earlier tasks with this key have finished')
     .option('--requires <tag>', 'run the tasks only on agents with this tag; may be repeated', collect)
     .option('--lock <name>', 'a lock that the task needs; may hold templates and be repeated', collect)
@@ -51,6 +52,7 @@ export function registerTriggers(program: Command): void {
       '--unique-for <span>',
       'how long the key stays unique: until_started, until_finished (default), or a duration',
     )
+    .option('--unique-replace', 'with --unique: cancel the task that has the key, and start when it has stopped')
     .option('--debounce <duration>', 'with --unique: start this long after the latest delivery, with its input')
     .option('--max-wait <duration>', 'with --debounce: the maximum delay after the first delivery')
     .option('--most-per-hour <count>', 'stop the trigger after this many tasks in an hour (default: 3)')
