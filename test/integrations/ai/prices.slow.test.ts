@@ -244,7 +244,7 @@ it("Gemini's media, tool results and searches are priced", () => {
     const usage = { inputTokens: { total: 1000, cacheRead: 100 }, outputTokens: { total: 2000 }, raw } as never;
     const providerMetadata = { google: { groundingMetadata: { webSearchQueries: ['a', 'b'] } } };
     const tokens = tokensOf({ prompt: [] }, { usage, providerMetadata }, modelId);
-    return pricingOf({ provider: 'google.generative-ai', modelId }, undefined, Date.parse('2026-12-01'))!(tokens);
+    return pricingOf({ provider: 'google.generative-ai', modelId }, undefined, Date.parse('2026-11-30'))!(tokens);
   };
   const heard = {
     promptTokensDetails: [{ modality: 'AUDIO', tokenCount: 600 }],
