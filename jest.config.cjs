@@ -38,7 +38,7 @@ const common = {
   testRunner: '<rootDir>/test/support/runner/index.cjs',
   // The remaining options concern the files that run in the sandbox. The others are loaded by register.cjs.
   testEnvironment: '<rootDir>/test/support/environment.cjs',
-  transform: { '^.+\\.[tj]s$': swc },
+  transform: { '^.+\\.[tj]s$': swc, '/otlp-exporter-base/.+\\.cjs$': swc },
   // OpenTelemetry's exporters call import(), which Jest does not support in CommonJS. swc replaces it with require().
   transformIgnorePatterns: [`/node_modules/(?!(${[...ES_MODULES, '@opentelemetry/otlp-exporter-base'].join('|')})/)`],
   // Sources import './x.js' as Node will see them after the build; Jest reads the .ts beside it.
