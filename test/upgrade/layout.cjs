@@ -31,6 +31,9 @@ const BEFORE_KERNEL = {
 /** The same, before the scripts were grouped. */
 const BEFORE_GROUPS = { '/scripts/install/': '/scripts/' };
 
+/** The same, while version 6 of the AI SDK had no alias. */
+const BEFORE_AI_7 = { "from 'ai-6'": "from 'ai'" };
+
 function copyRecorders(checkout) {
   const unless = (folder, paths) => (existsSync(join(checkout, folder)) ? [] : Object.entries(paths));
   const moves = [
@@ -38,6 +41,7 @@ function copyRecorders(checkout) {
     ...unless('samples/src', BEFORE_WORKSPACE),
     ...unless('scripts/install', BEFORE_GROUPS),
     ...unless('src/modules/dead-letters', BEFORE_MODULE),
+    ...unless('test/support/resolve-ai-6.cjs', BEFORE_AI_7),
     ...unless('src/core', BEFORE_LAYERS),
   ];
   const withMoves = (source) => moves.reduce((all, [now, before]) => all.replaceAll(now, before), source);

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createMCPClient } from '@ai-sdk/mcp';
 import { Experimental_StdioMCPTransport as Stdio } from '@ai-sdk/mcp/mcp-stdio';
-import { generateText, stepCountIs, type ToolSet } from 'ai';
+import { generateText, stepCountIs } from 'ai';
 import { agent, type Client, type Context, capability, connect, type Offer, type RunningAgent, workflow } from 'muster';
 import { durable, type McpOptions } from 'muster/ai';
 import { checkWorkflows, rehearseWorkflows } from 'muster/testing';
@@ -104,8 +104,7 @@ describe.each(['stdio', 'http'])('over %s', (transport) => {
         return name === undefined ? 'Done.' : [[name, { usd: 25 }]];
       });
       const allow = names.filter((name) => name !== 'refund');
-      // The installed `ai` and `@ai-sdk/mcp` have separate copies of the SDK's types.
-      const listed = (await ai.mcpTools('shop', connectToShop, { allow, ...options })) as unknown as ToolSet;
+      const listed = await ai.mcpTools('shop', connectToShop, { allow, ...options });
       const tools = ai.tools(listed);
       return (await generateText({ model: ai.model(model), tools, system, prompt: 'Go', stopWhen: stepCountIs(9) }))
         .text;

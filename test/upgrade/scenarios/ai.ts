@@ -1,5 +1,7 @@
 // Loops of `muster/ai`. Each request to a model and each execution of a tool is an effect.
-import { generateText, Output, stepCountIs, streamText, tool } from 'ai';
+import { generateText, stepCountIs, streamText, tool } from 'ai';
+// The recordings were made with version 6. Without tools, version 7 sends another request, which no stored answer matches.
+import { generateText as generateText6, Output } from 'ai-6';
 import { type Context, capability, type Flow } from 'muster';
 import { durable, type ModelOptions } from 'muster/ai';
 import { z } from 'zod';
@@ -173,7 +175,7 @@ export const ai: Scenario[] = [
       const large = scripted('large', () => hangs('large').then(() => '{"stars":4}'));
       const model = durable(flow).model([small, { model: large, complexity: 'high' }], { prices });
       const output = Output.object({ schema: z.object({ stars: z.number() }) });
-      return (await generateText({ model, output, prompt: 'Rate it.' })).output;
+      return (await generateText6({ model, output, prompt: 'Rate it.' })).output;
     },
     arrange: untilKilledIn('large'),
     async check(s) {
@@ -187,7 +189,8 @@ export const ai: Scenario[] = [
     name: 'an AI answer in the cache',
     async workflow(flow, { effect }) {
       const oracle = scripted('oracle', () => effect('answer'));
-      return (await generateText({ model: durable(flow).model(oracle, { cache: true, prices }), prompt: 'Why?' })).text;
+      return (await generateText6({ model: durable(flow).model(oracle, { cache: true, prices }), prompt: 'Why?' }))
+        .text;
     },
     async arrange(s) {
       await s.start('flow');
