@@ -101,6 +101,7 @@ it('docs/reference/redis-keys.md lists every kind of key', () => {
     held: 'reviewer-k3j9x2',
     instanceChannel: 'reviewer-k3j9x2',
     formatChannel: ['3', 'reviewer-k3j9x2'],
+    versionChannel: ['0.8.0', 'reviewer-k3j9x2'],
     configurationBases: 'schedule',
     configurationChange: 'x7k2p9',
     reserved: 'reviewer',
