@@ -144,6 +144,7 @@ const card = {
   asks_to_start: true,
   validates_input: true,
   process_id: 'p1',
+  muster_version: '0.8.0',
   queues_on_demand: true,
   release: 'r1',
   reserve_p0: 1,
