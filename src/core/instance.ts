@@ -318,12 +318,9 @@ export abstract class CoreInstance {
   protected async start(): Promise<void> {
     this.#stopAlarms = recordAlarms(this.ports, this.emitter, this.id);
     try {
-      await waitForAll([
-        this.#registerFormats(),
-        this.#requireCurrentFleet(),
-        this.mailbox.open(),
-        this.outcomes.start(),
-      ]);
+      // The mailbox declares the queues of this version, which nothing would empty in a fleet of an earlier one.
+      const opening = this.#requireCurrentFleet().then(() => this.mailbox.open());
+      await waitForAll([this.#registerFormats(), opening, this.outcomes.start()]);
     } catch (error) {
       // Other instances may share the ports, so remove everything that this one registered.
       await this.close();

@@ -1,8 +1,9 @@
 // The policy that keeps tasks for unknown agent ids, on a private RabbitMQ: its effect, who sets it, and what doctor says.
-import { execFileSync } from 'node:child_process';
+import { exec } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { STORED_HEADER } from '../../src/base/bus/names.js';
 import { capability } from '../../src/core/worker/capability.js';
 import type { Finding } from '../../src/interfaces/cli/commands/doctor/findings.js';
@@ -14,7 +15,7 @@ import type { PolicyInfo } from '../../src/modules/tenancy/server-users/policies
 import { json, muster } from '../interfaces/cli/terminal.js';
 import { eventually } from '../support/eventually.js';
 import { newPrefix } from '../support/prefixes.js';
-import { hasRabbitmqctl, rabbitmqctlOf } from '../support/rabbitmqctl.js';
+import { hasRabbitmqctl, rabbitmqctlOf, shellOf } from '../support/rabbitmqctl.js';
 import { itUnless, missingProgram } from '../support/skip.js';
 import { type World, world } from '../support/world.js';
 
@@ -222,28 +223,27 @@ itUnless(missingProgram('rabbitmqctl', hasRabbitmqctl))("the manual's command se
   expect(await policyOf('muster')).toMatchObject(addressPolicy('muster'));
 });
 
-itUnless(missingProgram('rabbitmqctl', hasRabbitmqctl))(
-  'the rendered script changes no user that is correct',
+const withRabbitmqctl = itUnless(missingProgram('rabbitmqctl', hasRabbitmqctl));
+withRabbitmqctl(
+  'the rendered script creates the users, and then changes none',
   async () => {
     const prefix = newPrefix();
-    const [own, secrets] = [join(folder, 'one.json'), join(folder, prefix)];
-    writeFileSync(own, JSON.stringify({ agents: [{ id: 'ann', capabilities: ['work'] }], users: [] }));
-    await apply(prefix, '--agents', own);
-    const render = ['access', 'render', '--agents', own, '--secrets', secrets, '--format', 'script'];
-    const { out: script } = await muster(render, settings(prefix));
-    const answers: Record<string, string> = { list_users: `"${prefix}.agent.ann"` };
-    for (const command of ['list_user_permissions', 'list_user_topic_permissions'])
-      answers[command] = (
-        await rabbitmqctlOf(services)!('-q', command, `${prefix}.agent.ann`, '--no-table-headers')
-      ).stdout;
-    // The program answers as the broker did, and prints every other command.
-    for (const [command, text] of Object.entries(answers)) writeFileSync(join(folder, command), text);
-    const program = `rabbitmqctl() { cat '${folder}'/"$2" 2>/dev/null || echo "$2"; }`;
-    const run = () => execFileSync('sh', ['-c', `${program}\n${script}`], { input: '', encoding: 'utf8' });
-    expect(run()).toBe('');
-    writeFileSync(join(folder, 'list_user_topic_permissions'), '');
-    expect(run()).toContain('set_topic_permissions');
+    const [own, out] = [join(folder, 'two.json'), join(folder, 'rendered')];
+    const users = [{ name: 'manager', role: 'manager' }];
+    writeFileSync(own, JSON.stringify({ agents: [{ id: 'bus', kind: 'bus', capabilities: ['work'] }], users }));
+    await apply(prefix);
+    await management().delete(`/users/${prefix}.manager`);
+    await muster(
+      ['access', 'render', '--agents', own, '--secrets', join(folder, prefix), '--out', out],
+      settings(prefix),
+    );
+    const run = () =>
+      promisify(exec)('sh -x rabbitmqctl.sh < passwords', { cwd: out, env: shellOf(services)!, timeout: 150_000 });
+    await run();
+    expect((await apply(prefix, '--agents', own)).out).toContain('Nothing to change.');
+    expect((await run()).stderr).not.toMatch(/set_permissions|rabbitmqctl add_user/);
   },
+  400_000,
 );
 
 it('a private RabbitMQ gets its initial policies only with new data', async () => {

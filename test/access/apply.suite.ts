@@ -157,6 +157,7 @@ describe('a right that leaves the roster', () => {
       ({ code }) => code === 2,
     );
     expect(await refused('shop')).toMatch(/agent\.shop consumes .*task\.ship\.p2.*--force/);
+    expect(await refused('fewer', '--prune')).toMatch(/agent\.shop is connected/);
     expect(await apply('shop', '--force')).toMatchObject({ code: 0 });
     await model.close().catch(() => undefined);
   });

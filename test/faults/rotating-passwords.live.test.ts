@@ -1,8 +1,11 @@
 // Each server's password is in a file, and changes while the processes run.
 // As an administrator: the tests create logins, and change their passwords.
+import { once } from 'node:events';
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Postgres } from '../../src/base/postgres/client.js';
+import { isolatedConfig } from '../../src/base/process/config.js';
+import { LOGIN_FAILED, openRedis } from '../../src/base/redis/client.js';
 import { redactorFor } from '../../src/base/telemetry/own-secrets.js';
 import { capability } from '../../src/index.js';
 import { openManagement } from '../../src/modules/tenancy/server-users/management.js';
@@ -53,16 +56,38 @@ it('logs in again when the file changes, even before the server knows the passwo
   await w.join('ann', echo, {}, settings());
   writePassword('second-password\n');
   await w.until('loop.failed', ({ loop, error }) => loop.includes('login') && error.includes('WRONGPASS'));
+  const before = await authentications();
   await setPassword('second-password');
-  const connections = String(await w.redis.client('LIST')).split(`user=${w.prefix}`).length - 1;
-  const accepted = async (): Promise<number> => {
-    const failed = Number(/cmdstat_auth:.*failed_calls=(\d+)/.exec(await w.redis.info('commandstats'))![1]);
-    return (await authentications()) - failed;
-  };
-  await eventually(accepted, (count) => count >= connections);
+  // Two for the client, and two for the agent, besides its thread for leases.
+  await eventually(authentications, (count) => count >= before + 4);
   expect(await client.result(await client.submit('echo', 7))).toBe(7);
   expect([...w.seen('bus.state', { state: 'down' }), ...w.seen('store.state', { state: 'down' })]).toEqual([]);
   expect(redactorFor({})('with first-pässword and second-password')).not.toContain('password');
+});
+
+it('gives each command its own reply while Redis refuses the password in the file', async () => {
+  writePassword('first-pässword');
+  const redis = await openRedis({ url: settings().REDIS_URL, name: 'test' });
+  const wrong: string[] = [];
+  let isDone = false;
+  const readers = Array.from({ length: 24 }, async (_, reader) => {
+    for (let n = 0; !isDone; n++) if ((await redis.echo(`${reader} ${n}`)) !== `${reader} ${n}`) wrong.push(`${n}`);
+  });
+  try {
+    writePassword('second-password');
+    await once(redis, LOGIN_FAILED);
+    await setPassword('second-password');
+    await eventually(() => redis.options.password === 'second-password', Boolean);
+  } finally {
+    isDone = true;
+    await Promise.all(readers).finally(() => redis.disconnect());
+  }
+  expect(wrong).toEqual([]);
+});
+
+it('takes the file of a cluster on loopback', () => {
+  const REDIS_URL = 'redis+cluster://ann@127.0.0.1:7000?password_file=/run/redis';
+  expect(isolatedConfig({ AMQP_URL: 'amqp://127.0.0.1', REDIS_URL })).toMatchObject({ REDIS_URL });
 });
 
 it('reconnects to RabbitMQ and Redis with the new password', async () => {

@@ -14,8 +14,8 @@ const PLACES = [
 
 export const hasRabbitmqctl = process.platform === 'linux' && PLACES.some((path) => existsSync(path));
 
-/** undefined: not possible here, as for a broker in a container. */
-export function rabbitmqctlOf(services: Services): ((...args: string[]) => Promise<{ stdout: string }>) | undefined {
+/** The environment in which `rabbitmqctl` reaches the broker. undefined: not possible here, as in a container. */
+export function shellOf(services: Services): Record<string, string> | undefined {
   const environment = `/proc/${services.pids.rabbitmq}/environ`;
   const program = PLACES.find((path) => existsSync(path));
   if (program === undefined || !existsSync(environment)) return undefined;
@@ -23,5 +23,10 @@ export function rabbitmqctlOf(services: Services): ((...args: string[]) => Promi
   const env = Object.fromEntries(
     lines.map((line) => [line.slice(0, line.indexOf('=')), line.slice(line.indexOf('=') + 1)]),
   );
-  return (...args) => promisify(execFile)(program, args, { env: { ...env, PATH: `${dirname(program)}:${env.PATH}` } });
+  return { ...env, PATH: `${dirname(program)}:${env.PATH}` };
+}
+
+export function rabbitmqctlOf(services: Services): ((...args: string[]) => Promise<unknown>) | undefined {
+  const env = shellOf(services);
+  return env && ((...args) => promisify(execFile)('rabbitmqctl', args, { env }));
 }

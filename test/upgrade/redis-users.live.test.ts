@@ -29,6 +29,13 @@ const from = sourcesOf(LATEST);
     await w.close();
   });
 
+  it('refuse to start beside an agent of that release', async () => {
+    await w.spawnAgent('bob', { from });
+    const login = { username: users[0]!.name, password: 'secret' };
+    const REDIS_URL = Object.assign(new URL(String(w.settings.REDIS_URL)), login).href;
+    await expect(w.connect('ann', { REDIS_URL })).rejects.toMatchObject({ code: 'EARLIER_VERSION' });
+  });
+
   it('submit and run tasks with limits', async () => {
     const [agent, publisher] = users.map(({ name }) => ({
       REDIS_URL: Object.assign(new URL(String(w.settings.REDIS_URL)), { username: name, password: 'secret' }).href,

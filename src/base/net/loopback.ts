@@ -17,7 +17,7 @@ export function plaintextHosts(url: string): readonly string[] {
   if (scheme === 'redis+sentinel' || scheme === 'redis+cluster') {
     const hosts = rest
       .slice(rest.lastIndexOf('@') + 1)
-      .split('/', 1)[0]!
+      .split(/[/?]/, 1)[0]!
       .split(',');
     return hosts.map((host) => host.replace(/:\d+$/, '')).filter((host) => !isLoopback(host));
   }

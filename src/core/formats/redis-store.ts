@@ -2,23 +2,19 @@
 // their process, and outlive a loss of data. While a full Redis refuses them, a process without a lease is not listed.
 
 import type { Redis } from 'ioredis';
-import { inBatches } from '../../base/in-batches.js';
 import { isApiServer, keepsStoreConnection, OVER_HTTP } from '../../base/instances.js';
 import { VERSION } from '../../base/process/version.js';
 import { Channels } from '../../base/redis/channels.js';
 import { mayRun } from '../../base/redis/commands.js';
-import { pairs } from '../../base/redis/fields.js';
 import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { type Cancel, type Clock, systemClock } from '../../base/time/clock.js';
 import type { CoreKeys } from '../catalog.js';
-import { DELIVERY_FORMAT, type Reader } from './store.js';
+import { ARCHIVE_FORMAT, DELIVERY_FORMAT, REDIS_FORMAT, type Reader } from './store.js';
 
 /** A process that disappeared counts for this long, in ms. Longer than the 2 s between two attempts to reconnect. */
 export const RECONNECT_MS = 5000;
 /** What behind() reports in place of the processes that it cannot list. */
 export const UNLISTED = 'processes that this Redis user may not list';
-
-const BATCH_SIZE = 500;
 
 export class FormatStore {
   readonly #redis: Redis;
@@ -99,26 +95,34 @@ export class FormatStore {
    * may claim for an HTTP agent. The logins of agents and publishers do not see API servers.
    */
   async outdated(): Promise<string[]> {
-    const { prefix, instanceChannel, formatChannel } = this.#keys;
-    const [[mayCount, mayList], leased] = await Promise.all([
+    const { prefix, formatChannel } = this.#keys;
+    const [[mayList, mayPublish], leased] = await Promise.all([
       mayRun(this.#redis, prefix, [
-        ['PUBSUB', 'NUMSUB'],
         ['PUBSUB', 'CHANNELS'],
+        ['PUBLISH', formatChannel(DELIVERY_FORMAT, ''), ''],
       ]),
       this.#instances(),
     ]);
-    if (!mayCount) return [];
-    const readers = mayList && leased.some((name) => name.startsWith(OVER_HTTP)) ? await this.readers() : undefined;
-    const apiServers = (readers ?? []).map(({ name }) => name).filter(isApiServer);
-    const outdated: string[] = [];
-    for (const names of inBatches([...new Set([...leased.filter(keepsStoreConnection), ...apiServers])], BATCH_SIZE)) {
-      const channels = names.flatMap((name) => [instanceChannel(name), formatChannel(DELIVERY_FORMAT, name)]);
-      const reply = await withStoreErrors(() => this.#redis.call('PUBSUB', 'NUMSUB', ...channels), 'processes');
-      const isSubscribed = new Map(pairs(reply as string[]).map(([channel, count]) => [channel, Number(count) > 0]));
-      const isCurrent = (name: string) => isSubscribed.get(formatChannel(DELIVERY_FORMAT, name));
-      outdated.push(...names.filter((name) => isSubscribed.get(instanceChannel(name)) && !isCurrent(name)));
-    }
-    return outdated.sort();
+    const workers = new Set(leased.filter(keepsStoreConnection));
+    if (!mayList) return mayPublish ? this.#outdatedAmong([...workers]) : [];
+    const hasHttpAgents = leased.some((name) => name.startsWith(OVER_HTTP));
+    return ((await this.readers()) ?? [])
+      .filter(({ formats }) => !formats.includes(DELIVERY_FORMAT))
+      .map(({ name }) => name)
+      .filter((name) => workers.has(name) || (hasHttpAgents && isApiServer(name)));
+  }
+
+  /** For a login that may not list channels. PUBLISH counts the subscribers, which ignore the message. */
+  async #outdatedAmong(names: readonly string[]): Promise<string[]> {
+    const reads = async (name: string, format: number): Promise<boolean> =>
+      (await this.#redis.publish(this.#keys.formatChannel(format, name), '')) > 0;
+    const isOutdated = async (name: string): Promise<boolean> =>
+      !(await reads(name, DELIVERY_FORMAT)) &&
+      ((await reads(name, REDIS_FORMAT)) || (await reads(name, ARCHIVE_FORMAT))) &&
+      // It may have been reconnecting at first.
+      !(await reads(name, DELIVERY_FORMAT));
+    const answers = await withStoreErrors(() => Promise.all(names.map(isOutdated)), 'processes');
+    return names.filter((_, i) => answers[i]).sort();
   }
 
   /** The agents and managers with a lease, whether or not they are connected. HTTP and bus-only agents read nothing. */

@@ -3,6 +3,7 @@
 //   3: finished trees are archived in PostgreSQL.
 //   4: a ready task has a message or an entry in a pick list, never both.
 
+export const REDIS_FORMAT = 2;
 export const ARCHIVE_FORMAT = 3;
 export const DELIVERY_FORMAT = 4;
 

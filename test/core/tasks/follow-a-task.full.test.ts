@@ -126,7 +126,7 @@ describe('a task', () => {
     await expect(w.client.result(more)).resolves.toMatchObject({ of: { two: 2 } });
   });
 
-  it('submitted by a handler carries its root and one more hop, and a cycle of submissions ends at the limit', async () => {
+  it('submitted by a handler carries its root and one more hop, and a cycle of awaited submissions ends at the limit', async () => {
     const problem = new Promise<Error>((resolve) => {
       const again = capability('again', { retry: { max_attempts: 1 } }).handle(async (input, context) => {
         const { n } = input as { n: number };
@@ -134,7 +134,7 @@ describe('a task', () => {
           resolve(error);
           throw error;
         });
-        return { next: next.id };
+        return context.client.result(next);
       });
       void w.join('ouroboros', again, { concurrency: 1 }).then(() => w.client.submit('again', { n: 0 }));
     });

@@ -352,7 +352,9 @@ it('warns in status, doctor and a metric before it refuses work', async () => {
     );
     return { findings, status: /Redis is [\w ]* memory[\w ]*/.exec(status)?.[0] };
   };
-  expect(await check()).toMatchObject({ findings: [{ level: 'note', cause: 'Redis has no maxmemory' }] });
+  expect(await check()).toMatchObject({
+    findings: [{ level: 'note', cause: expect.stringMatching(/^Redis has no maxmemory/) }],
+  });
   await fillTo(0.5);
   expect(await check()).toMatchObject({ findings: [{ level: 'ok' }], status: undefined });
   await fillTo(0.8);

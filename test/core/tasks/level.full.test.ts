@@ -153,7 +153,10 @@ describe('work that began at level 0.2', () => {
       const model = durable(context).model(scriptedModel(() => 'Done'));
       return (await generateText({ model, prompt: 'Write', maxOutputTokens: 100 }).finally(own?.release)).text;
     });
-    const { id } = await suspendedAtLevel02(writer, { budget: { tokens: 1000 } });
+    const { id, running } = await suspendedAtLevel02(writer, { budget: { tokens: 1000 } });
+    // As in an upgrade, the handler does not stay in memory.
+    await running.stop();
+    await w.join('writer', [writer]);
     await client.approve(id);
     const key = await heldBy(id);
     reserves = false;

@@ -57,8 +57,9 @@ function inEnvelope(body: unknown, { headers, routingKey, userId }: IncomingMess
   // A retry has the routing key of its subscription.
   const key = String(headers['x-muster-key'] ?? routingKey);
   const topic = key.slice(eventKey('').length);
-  const { event, at, source } = isRecord(body) ? body : {};
-  const isEnvelope = event === topic || [event, at, source].every((field) => typeof field === 'string');
+  const { event, data, at, source } = isRecord(body) ? body : {};
+  const isEnvelope =
+    (event === topic && data !== undefined) || [event, at, source].every((field) => typeof field === 'string');
   if (isEnvelope) return body as TopicEvent;
   return { event: topic, at: isoTime(now()), source: userId ?? 'unknown', data: body };
 }

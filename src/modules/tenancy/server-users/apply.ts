@@ -85,9 +85,8 @@ export async function planAccess(
     if (has !== undefined && ofRights.length > 0) changed.push([{ ...user, ...has, topics: hasTopics }, user]);
   }
   await checkPatterns(management, users, changes);
-  const lostRights = await findLostRights(management, vhost, changed);
-  if (!prune) return { changes, differing, ...lostRights };
-  const surplus = [...names.keys()].filter(surplusTest(prefix, users, keepsPools));
+  const surplus = prune ? [...names.keys()].filter(surplusTest(prefix, users, keepsPools)) : [];
+  const lostRights = await findLostRights(management, vhost, changed, surplus);
   const removals = surplus.map(
     (user): Change => ({
       user,

@@ -34,13 +34,14 @@ interface Resources {
 const VERBS = { configure: 'declare', write: 'write to', read: 'read from' } as const;
 type Right = keyof typeof VERBS;
 
-/** `changed`: each user whose permissions change, before and after. */
+/** `changed`: each user whose permissions change, before and after. `removed`: the names of the users that are deleted. */
 export async function findLostRights(
   management: Management,
   vhost: string,
   changed: readonly (readonly [before: BrokerUser, after: BrokerUser])[],
+  removed: readonly string[],
 ): Promise<LostRights> {
-  if (changed.length === 0) return { lost: [], inUse: [] };
+  if (changed.length + removed.length === 0) return { lost: [], inUse: [] };
   const read = async <T>(kind: string, query = '') =>
     ((await management.get(`/${kind}/${encodeURIComponent(vhost)}${query}`)) ?? []) as T[];
   const [queues, exchanges, bindings, consumers] = await Promise.all([
@@ -55,7 +56,11 @@ export async function findLostRights(
   ]);
   const resources = { names: [...queues, ...exchanges].map(({ name }) => name), bindings, consumers };
   const found = changed.map(([before, after]) => compare(after.name, rightsOf(before), rightsOf(after), resources));
-  return { lost: found.flatMap(({ lost }) => lost), inUse: found.flatMap(({ inUse }) => inUse) };
+  const connected = removed.filter((user) => consumers.some((one) => one.channel_details?.user === user));
+  return {
+    lost: found.flatMap(({ lost }) => lost),
+    inUse: [...found.flatMap(({ inUse }) => inUse), ...connected.map((user) => `${user} is connected`)],
+  };
 }
 
 function rightsOf(user: BrokerUser) {

@@ -30,8 +30,11 @@ export async function refuseLossyServers(config: Config, overviews?: OverviewSto
   const [nodes, ofBroker] = await Promise.all([overviews?.nodes() ?? [], brokerLosses(config)]);
   const losses = [...redisLosses(nodes, config.MUSTER_REDIS_DURABILITY), ...ofBroker];
   if (losses.length === 0) return;
-  const instead =
-    'A Redis without a configuration file also needs the settings in its arguments. For development or CI, set MUSTER_DISPOSABLE_SERVERS=true instead';
+  const ofRedis =
+    losses.length > ofBroker.length
+      ? 'A Redis without a configuration file also needs the settings in its arguments. '
+      : '';
+  const instead = `${ofRedis}For development or CI, set MUSTER_DISPOSABLE_SERVERS=true instead`;
   throw InvalidConfig(`the servers would lose work. ${describeLosses(losses)}\n${instead}`);
 }
 

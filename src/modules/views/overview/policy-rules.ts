@@ -47,6 +47,11 @@ const lowers =
   (key: string): Rule['harms'] =>
   (value, own) =>
     Number(value) < Number(own[`x-${key}`] ?? Number.POSITIVE_INFINITY);
+/** RabbitMQ 4 ignores a negative limit beside another. A queue with a dead-letter exchange loses nothing by its limit. */
+export const isDeleting = (deliveryLimit: unknown, own: Values): boolean =>
+  Number(deliveryLimit) >= 0 &&
+  own['x-dead-letter-exchange'] === undefined &&
+  lowers('delivery-limit')(deliveryLimit, own);
 /** For `overflow`, the policy replaces the argument. */
 const dropsWhenFull = (policy: Values, own: Values): boolean =>
   (policy.overflow ?? own['x-overflow']) !== 'reject-publish';
@@ -60,9 +65,7 @@ const RULES: Readonly<Record<string, Rule>> = {
     effect: 'waiting tasks and dead letters expire, and retries come early',
   },
   'delivery-limit': {
-    // RabbitMQ 4 ignores a negative limit beside another. A queue with a dead-letter exchange loses nothing by the limit.
-    harms: (value, own) =>
-      Number(value) >= 0 && own['x-dead-letter-exchange'] === undefined && lowers('delivery-limit')(value, own),
+    harms: isDeleting,
     effect: 'RabbitMQ deletes a dead letter once it has been read that often',
   },
   expires: { harms: lowers('expires'), effect: 'RabbitMQ deletes an unused queue with its tasks or dead letters' },

@@ -43,15 +43,13 @@ it('offers the ways out for work whose release has no agent', async () => {
   await old.stop();
 
   const { command, note, count } = await needOf('release_stranded');
-  expect(count).toBe(2);
+  // The plain handler is not pinned.
+  expect(count).toBe(1);
   const [forced, listed] = [...note.matchAll(/'(muster [^']+)'/g)].map(([, line]) => line);
   expect((await run(listed!)).out).toMatch(new RegExp(`release.*${order.id} +order +r1`, 's'));
   expect((await run('workflow list --release r2')).out).toContain("No workflows on release 'r2'");
   expect((await run('workflow list --version 7')).out).toContain('No workflows');
-  expect(await run(command)).toMatchObject({
-    code: 1,
-    out: expect.stringMatching(/mail \(unproven\).*Moved 1 task to r2\. 1 task stays/s),
-  });
+  expect(await run(command)).toMatchObject({ code: 0, out: expect.stringContaining('Moved 1 task to r2') });
   expect((await run(forced!)).code).toBe(0);
   await Promise.all([order, mail].map((task) => w.client.approve(task)));
 

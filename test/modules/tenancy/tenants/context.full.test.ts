@@ -99,7 +99,6 @@ describe('a handler or listener that has ended', () => {
     returns: () => undefined,
     throws: () => Promise.reject(new Error('It fails')),
     'times-out': ({ signal }) => once(signal, 'abort').then(() => undefined),
-    suspends: (context) => context.approval('wait'),
   };
   const starts = [...Object.keys(ENDS), 'request', 'late-request', 'listener'];
 

@@ -2,11 +2,12 @@
 
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { InvalidConfig, InvalidInput } from '../../../../base/errors/errors.js';
+import { EarlierVersion, InvalidConfig, InvalidInput } from '../../../../base/errors/errors.js';
 import { errorMessage, errorRecord } from '../../../../base/errors/record.js';
 import { type Config, loadConfig, refusePlaintext } from '../../../../base/process/config.js';
 import { isCluster } from '../../../../base/redis/address.js';
 import { list } from '../../../../base/wording.js';
+import { FormatStore } from '../../../../core/formats/redis-store.js';
 import { currentActor } from '../../../../core/journal/actor.js';
 import { planAddressPolicy } from '../../../../modules/tenancy/server-users/address-policy.js';
 import { makeChanges, planAccess } from '../../../../modules/tenancy/server-users/apply.js';
@@ -111,7 +112,11 @@ async function apply(output: Output, users: Users, options: Options): Promise<vo
   const redisChanges = options.redis === true ? await RedisUserChanges.plan(redis, passwords, how) : undefined;
   try {
     refuseOtherPasswords(secrets, [...plan.differing, ...(redisChanges?.differing ?? []), ...(roles?.differing ?? [])]);
-    if (options.force !== true) refuseLossInUse(plan.inUse);
+    const lostThere = lostInRedis(redisChanges?.changes ?? []);
+    if (options.force !== true) {
+      refuseLossInUse(plan.inUse);
+      if (lostThere.length > 0 && !dry) await refuseEarlierFleet();
+    }
     const all = [...brokerChanges, ...(redisChanges?.changes ?? []), ...(roles?.changes ?? [])];
     const journalNotes: string[] = [];
     if (!dry) {
@@ -130,7 +135,7 @@ async function apply(output: Output, users: Users, options: Options): Promise<vo
       }
     }
     const notes = [
-      ...[...plan.lost, ...lostInRedis(redisChanges?.changes ?? [])].map((sentence) => `${sentence}.`),
+      ...[...plan.lost, ...lostThere].map((sentence) => `${sentence}.`),
       ...patternWarnings(broker),
       ...(redisChanges?.notes ?? []),
       ...(roles?.notes ?? []),
@@ -178,6 +183,12 @@ async function addToJournal(
   } catch (error) {
     return [`The changes are not in the journal: ${errorMessage(error)}`];
   }
+}
+
+/** Redis does not show which keys a login uses, but an earlier version uses some that this one does not grant. */
+async function refuseEarlierFleet(): Promise<void> {
+  const outdated = await withRedis(({ redis, keys }) => new FormatStore(redis, redis, keys).outdated());
+  if (outdated.length > 0) throw EarlierVersion(list(outdated));
 }
 
 function refuseLossInUse(uses: readonly string[]): void {

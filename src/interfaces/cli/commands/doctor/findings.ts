@@ -146,7 +146,7 @@ export function memoryFindings(memory: MemoryUse | undefined): Finding[] {
     {
       check: 'store memory',
       level: 'note',
-      cause: 'Redis has no maxmemory',
+      cause: 'Redis has no maxmemory, or does not show it',
       effect: 'Muster cannot warn or refuse new work before the operating system kills Redis for lack of memory',
       next: 'set maxmemory to about half of the memory that Redis may use; if your provider hides it, start the managers with MUSTER_REDIS_MAX_MEMORY',
     },
@@ -165,7 +165,7 @@ export function storeFindings({ where, info, skewMs, shards = [] }: StoreInfo): 
         next: 'set REDIS_URL to a Redis 7 or newer, or a Valkey',
       },
     ];
-  const version = info.redis_version ?? '0';
+  const version = info.redis_version ?? 'of a hidden version';
   // Valkey also reports the version of Redis that it is compatible with.
   const server = info.valkey_version === undefined ? `Redis ${version}` : `Valkey ${info.valkey_version}`;
   const found: Finding[] = [{ check: 'store', level: 'ok', cause: `${server} at ${where} accepts the login` }];

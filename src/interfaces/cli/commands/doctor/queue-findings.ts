@@ -2,7 +2,7 @@
 import { singleQuoted } from '../../../../base/shell-quote.js';
 import { list } from '../../../../base/wording.js';
 import type { PolicyInfo } from '../../../../modules/tenancy/server-users/policies.js';
-import type { QueueInfo } from '../../../../modules/views/overview/policy-rules.js';
+import { isDeleting, type QueueInfo } from '../../../../modules/views/overview/policy-rules.js';
 import type { BrokerSettings } from './broker-findings.js';
 import type { Finding } from './findings.js';
 
@@ -45,9 +45,13 @@ export function queueFindings(settings: BrokerSettings): Finding[] {
     // A limit in the queue's own arguments cannot be changed, and a policy cannot raise it.
     const isOwn = (queue: QueueInfo): boolean => Number(queue.arguments['x-delivery-limit'] ?? lowest) < lowest;
     addRedeclare('delivery limit', bad.filter(isOwn), cause, effect);
-    const policies = new Set(bad.filter((queue) => !isOwn(queue)).map(({ policy }) => policy ?? undefined));
+    // A policy that lowers the limit of dead letters is refused, with its own remedy (overview/policy-rules.ts).
+    const isRefused = (queue: QueueInfo): boolean =>
+      isDeleting(queue.effective_policy_definition?.['delivery-limit'], queue.arguments);
+    const governed = bad.filter((queue) => !isOwn(queue) && !isRefused(queue));
+    const policies = new Set(governed.map(({ policy }) => policy ?? undefined));
     for (const policy of policies) {
-      const affected = bad.filter((queue) => !isOwn(queue) && (queue.policy ?? undefined) === policy);
+      const affected = governed.filter((queue) => (queue.policy ?? undefined) === policy);
       add('delivery limit', affected, cause, effect, limitPolicy(settings, kind, policy));
     }
   };

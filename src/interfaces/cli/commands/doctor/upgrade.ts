@@ -38,7 +38,7 @@ export async function upgradeFindings(config: Config, stores: Stores, bus: Bus |
   const exists = async (queue: string) => (await bus?.inspect(queue)) !== undefined;
   const hasOldQueue = (await Promise.all(oldIngestQueues(prefix, retentionMs).map(exists))).includes(true);
   // The first manager of this version replaces that queue.
-  const hasOldManager = managers.length > 0 || (hasOldQueue && (await stores.agents.managers()).length === 0);
+  const hasOldManager = managers.length > 0 || (hasOldQueue && !readers.some(({ name }) => isManager(name)));
   const isUpgrading = workers.length > 0 || hasOldManager;
   const needsQueues = isUpgrading && bus !== undefined && !(await exists(ingestQueue(prefix)));
   const hasRoster = rosterLoginOf(config) !== undefined || config.MUSTER_IDENTITY === 'required';
@@ -73,7 +73,7 @@ const stopStep = (names: readonly string[], kinds: string): Step => ({
 
 const loginsStep = ({ MUSTER_POSTGRES_URL: postgres }: Config): Step => ({
   cause: 'the installation has restricted logins',
-  effect: 'they lack the rights to the new queues and keys',
+  effect: 'they lack the rights to the new queues and keys, until the command of this version has run once',
   next: `muster access apply --agents FILE --secrets FILE --redis${postgres === undefined ? '' : ' --postgres'}`,
 });
 

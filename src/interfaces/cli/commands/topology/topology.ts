@@ -63,7 +63,7 @@ export const topologyApply = setupStep(async (output, _words, options) => {
       return [
         `The exchanges, queues, delay ladder and feed of '${prefix}'${queues}${inboxes} are declared.`,
         created.length === 0
-          ? 'All of them already existed.'
+          ? 'No queue of a capability or an agent was missing.'
           : `${count(created.length, 'queue')} ${created.length === 1 ? 'is' : 'are'} new.`,
       ];
     });
