@@ -15,6 +15,8 @@ exports.buildOpenTelemetry = function buildOpenTelemetry(src, dist) {
     platform: 'node',
     target: 'node26',
     external: ['@opentelemetry/api'],
+    // The ES modules of the gRPC exporter load their library with createRequire(), which a bundler cannot follow.
+    conditions: ['require'],
     // The package debug loads this one if it is installed. The bundle must not depend on that.
     alias: { 'supports-color': join(__dirname, 'empty.cjs') },
     minify: true,
