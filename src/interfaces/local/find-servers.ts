@@ -90,7 +90,9 @@ function rabbitCandidates(env: NodeJS.ProcessEnv): string[] {
   return [
     // Set by the user, so it comes before those found on PATH.
     ...(home ? [join(home, 'sbin/rabbitmq-server'), join(home, 'bin/rabbitmq-server')] : []),
-    ...onPath('rabbitmq-server', env).filter((path) => !isUserSwitchingScript(path)),
+    ...onPath('rabbitmq-server', env)
+      .map(unwrapped)
+      .filter((path) => !isUserSwitchingScript(path)),
     '/usr/lib/rabbitmq/bin/rabbitmq-server',
     ...HOMEBREW.map((prefix) => join(prefix, 'rabbitmq/sbin/rabbitmq-server')),
   ];
@@ -115,14 +117,18 @@ function postgresCandidates(env: NodeJS.ProcessEnv): string[] {
   ];
 }
 
+/** Debian and conda link their commands to one wrapper script, which stands beside the real programs. */
+function unwrapped(path: string): string {
+  const real = realpathSync(path);
+  return real.endsWith('script-wrapper') ? join(dirname(real), 'rabbitmq-server') : path;
+}
+
 // On Debian and Red Hat, /usr/sbin/rabbitmq-server is a shell script that switches to the user rabbitmq. Started by
 // root, it could not read the directory of the private server. Started by another user, SIGTERM would end the script
 // only, not the broker. The real program is in /usr/lib.
 function isUserSwitchingScript(path: string): boolean {
   try {
-    return (
-      /script-wrapper$/.test(realpathSync(path)) || /\b(su|runuser)\b.*\brabbitmq\b/.test(readFileSync(path, 'utf8'))
-    );
+    return /\b(su|runuser)\b.*\brabbitmq\b/.test(readFileSync(path, 'utf8'));
   } catch {
     return false;
   }

@@ -1,5 +1,5 @@
 /** Which server binary is chosen, and what is reported if none is suitable. */
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { type Found, findServices } from '../../../src/interfaces/local/find-servers.js';
@@ -38,6 +38,14 @@ it("skips a distribution's wrapper script that switches to another user", async 
   );
   const [found] = await find('rabbitmq', path(script));
   expect(found).not.toMatchObject({ path: script });
+});
+
+it("uses the program behind conda's wrapper script, which matches the Erlang on the same PATH", async () => {
+  const server = program('conda/lib/rabbitmq/sbin/rabbitmq-server', 'exit 1');
+  const link = join(dirname(program('conda/bin/erl', 'exit 1')), 'rabbitmq-server');
+  symlinkSync(program('conda/lib/rabbitmq/sbin/rabbitmq-script-wrapper', 'exit 1'), link);
+  const [found] = await find('rabbitmq', { ...path(link), MUSTER_RABBITMQ_HOME: undefined });
+  expect(found).toMatchObject({ path: realpathSync(server) });
 });
 
 it('skips a version that is too old for Muster, and reports that', async () => {
