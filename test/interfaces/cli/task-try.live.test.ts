@@ -73,19 +73,24 @@ beforeAll(async () => {
   const upgrade = capability('upgrade').handle(() => {
     throw Object.assign(new Error('an old bug'), { retryable: false });
   });
-  const old = await agent('old', [scan, upgrade]).start(w.client);
+  const none = capability('none').handle((_, { skip }) => skip('up to date'));
+  const review = capability('review').handle(() => 'fine');
+  const old = await agent('old', [scan, upgrade, none, review]).start(w.client);
   await w.client.run({
     id: 'night',
     labels: { team: 'web' },
     tasks: [
       { key: 'scan', capability: 'scan' },
       { key: 'upgrade', capability: 'upgrade', parameters: { repo: 'shop' }, after: ['scan'] },
-      { key: 'review', capability: 'review', after: ['upgrade'] },
+      { key: 'review', capability: 'review', after: ['upgrade'], onFailure: 'continue' },
+      { key: 'pr', capability: 'upgrade', after: ['scan', 'upgrade'] },
+      { key: 'none', capability: 'none' },
+      { key: 'needless', capability: 'upgrade', after: ['none'] },
       { key: 'held', capability: 'unoffered' },
       { key: 'blocked', capability: 'review', after: ['held'] },
     ],
   });
-  await w.client.outcome('night.review');
+  await Promise.all(['night.review', 'night.needless'].map((id) => w.client.outcome(id)));
   await old.stop();
   await w.client.close();
   redis = new Redis(String(w.settings.REDIS_URL));
@@ -129,6 +134,8 @@ it('runs a Python file', async () => {
 
 it.each([
   ['night.review', 1, /NO_DEPENDENCY_RESULT.*'upgrade': it is dead.*an old bug/],
+  ['night.pr', 2, /would not run, because its dependency 'upgrade' is dead.*Replay, skip or complete/],
+  ['night.needless', 2, /would not run, because its dependency 'none' was skipped/],
   ['night.scan', 2, /does not offer 'scan'.*review and upgrade/],
   ['night.blocked', 2, /depends on 'held', whose outcome is not stored/],
   ['night', 2, /it names a run/],

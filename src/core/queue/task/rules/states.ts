@@ -22,3 +22,7 @@ export const COMPLETED_BY_REQUEST = 'completed_by_request';
 
 /** The error code of a task that has expired. RabbitMQ's own dead letter has the same. */
 export const MESSAGE_EXPIRED = 'EXPIRED';
+
+/** Whether a finished task lets its dependents start under every failure rule. The twin of is_passed in common.lua. */
+export const isPassed = ({ status, reason }: { readonly status: string; readonly reason?: string }): boolean =>
+  status === 'completed' || reason === 'skipped_by_request';

@@ -4,6 +4,7 @@ import type { StoreReader } from '../../../../app/stores.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { list } from '../../../../base/wording.js';
 import { TaskNotFound } from '../../../../core/queue/task/errors.js';
+import { isPassed } from '../../../../core/queue/task/rules/states.js';
 import type { Task, TaskMessage, TaskOutcome } from '../../../../core/tasks/contract.js';
 import type { TaskCopy } from '../../../../integrations/changes/sandbox.js';
 import type { TriedTask } from '../../../../integrations/changes/try-task.js';
@@ -56,6 +57,10 @@ async function outcomesOf({ tasks, values }: StoreReader, { id, after }: Task): 
     if (status === 'completed')
       outcomes.set(key, { id: task, status, attempt: 1, output: result, output_blob: result_blob });
   }
+  for (const { task, on_failure } of after) {
+    const outcome = outcomes.get(task);
+    if (outcome !== undefined && on_failure !== 'continue' && !isPassed(outcome)) throw wouldNotRun(id, task, outcome);
+  }
   const keys = [...after.map(({ task }) => task), ...results_of.map(({ key }) => key)];
   const missing = keys.filter((key) => !outcomes.has(key)).map((key) => `'${key}'`);
   if (missing.length > 0)
@@ -65,6 +70,16 @@ async function outcomesOf({ tasks, values }: StoreReader, { id, after }: Task): 
     );
   for (const [key, outcome] of outcomes) outcomes.set(key, await values.load(outcome));
   return Object.fromEntries(outcomes);
+}
+
+/** The code of a trial has real side effects, so it must not overtake a dependency. */
+function wouldNotRun(id: string, key: string, { id: dependency, status, reason }: TaskOutcome): Error {
+  const cause = reason === 'skipped' ? 'was skipped' : `is ${status}${reason ? ` (${reason})` : ''}`;
+  const next =
+    status === 'dead'
+      ? `Replay, skip or complete that task first; 'muster task why ${dependency}' explains its failure`
+      : 'To run its handler on results of your choice, use world.try() in a test';
+  return InvalidInput(`The task '${id}'`, `it would not run, because its dependency '${key}' ${cause}. ${next}`);
 }
 
 function triedText({ id, capability, status, result, error, why, warnings, logs }: TriedTask): string[] {
