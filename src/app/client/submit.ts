@@ -16,6 +16,7 @@ import {
   toSpec,
 } from '../../core/tasks/client.js';
 import { runFields } from '../../core/tasks/option-fields.js';
+import { inRunOptions } from '../../core/tasks/option-problems.js';
 import { withOutputTypes } from '../../core/tasks/read-result.js';
 import { sourceIdOfKey } from '../../core/tasks/source-id.js';
 import { checkInput } from '../../core/tasks/typed.js';
@@ -83,7 +84,7 @@ export async function submitRun(scope: Scope, given: RunOptions): Promise<RunHan
   scope.checkOpen();
   const spec = runFields(given);
   checkJson(spec, 'The run');
-  const checked = validateRunSpec(spec);
+  const checked = validateRunSpec(spec, inRunOptions(given));
   const onStored = currentWork()?.submitting?.();
   const storing = scope.calls.storeOutput?.();
   if (storing !== undefined) await storing;

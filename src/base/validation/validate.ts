@@ -9,18 +9,31 @@ import { explain, problemsOf, shownKeys } from './problems.js';
 /** Deeper JSON is refused, since it would overflow the stack of recursive code. */
 export const MAX_DEPTH = 64;
 
+/** Restates a problem in the caller's terms, if the value was converted before its validation. */
+export type Reword = (issue: z.core.$ZodIssue) => z.core.$ZodIssue;
+
 /** Checks a value as Muster checks inputs. Throws INVALID_INPUT, which names `what`, every problem and its field. */
 export function validate<T>(schema: z.ZodType<T>, value: unknown, what: string): T {
+  return validateConverted(schema, value, what, undefined);
+}
+
+export function validateConverted<T>(
+  schema: z.ZodType<T>,
+  value: unknown,
+  what: string,
+  reword: Reword | undefined,
+): T {
   // zod itself is recursive, so the depth is checked first.
   if (depthExceeds(value, MAX_DEPTH))
     throw InvalidInput(what, jsonLoss(value) ?? `it is nested more than ${MAX_DEPTH} levels deep`);
   const parsed = parse(schema, value, what);
   if (parsed.success) return parsed.data;
-  const problems = problemsOf(parsed.error.issues.slice(0, 10));
+  const issues = parsed.error.issues.slice(0, 50).map((issue) => reword?.(issue) ?? issue);
+  const problems = problemsOf(issues.slice(0, 10));
   const rest = parsed.error.issues.length - problems.length;
   throw InvalidInput(what, problems.join('; ') + (rest > 0 ? `; and ${rest} more` : ''), {
     details: {
-      issues: parsed.error.issues.slice(0, 50).map((issue) => ({
+      issues: issues.map((issue) => ({
         path: shownKeys(issue.path),
         message: issue.message,
         ...(issue.code === 'unrecognized_keys' ? { keys: shownKeys(issue.keys) } : {}),

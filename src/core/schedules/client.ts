@@ -5,6 +5,7 @@ import { checkJson } from '../../base/json/encode.js';
 import { listTenant } from '../../base/paging.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
 import { checkFilter, checkOptions } from '../../base/validation/options.js';
+import { SCHEDULE_ALTERNATIVES } from '../../base/wire/task-alternatives.js';
 import { InputNotMovable } from '../data/values/errors.js';
 import type { CoreInstance } from '../instance.js';
 import type { RecordChange } from '../journal/changes.js';
@@ -18,7 +19,9 @@ import type { Origin } from '../queue/task/origin.js';
 import type { SubmitOptions } from '../tasks/client.js';
 import { TaskHandle } from '../tasks/client.js';
 import { withFields } from '../tasks/option-fields.js';
+import { inTaskOptions } from '../tasks/option-problems.js';
 import type { Schedule, ScheduleSpec } from './contract.js';
+import { scheduledTask } from './contract.js';
 import { ScheduleExists, ScheduleNotFound } from './errors.js';
 import {
   prepareScheduled,
@@ -83,7 +86,8 @@ export class Schedules {
     checkJson(spec, 'The schedule');
     const tenant = spec?.task?.tenant ?? this.#caller.tenant;
     const owned = tenant === undefined ? spec : { ...spec, task: { ...spec.task, tenant } };
-    const valid = validateSchedule(owned, await schedules.now(), this.#limits);
+    const reword = inTaskOptions(given, { shape: scheduledTask.shape, alternatives: SCHEDULE_ALTERNATIVES });
+    const valid = validateSchedule(owned, await schedules.now(), this.#limits, reword);
     const checked = { ...valid, spec: { ...valid.spec, name: await this.#storedName(valid.spec.name) } };
     const { name, task } = checked.spec;
     const replace = options.replace === true;

@@ -4,7 +4,7 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { digestOf } from '../../base/json/digest.js';
 import type { NameRange } from '../../base/name-range.js';
 import { isoTime } from '../../base/time/clock.js';
-import { validate } from '../../base/validation/validate.js';
+import { type Reword, validateConverted } from '../../base/validation/validate.js';
 import type { BudgetTerms } from '../policies/budgets/contract.js';
 import { checkBudgetTerms } from '../policies/budgets/open.js';
 import { POLICIES } from '../policies/index.js';
@@ -21,8 +21,9 @@ export function validateSchedule(
   value: unknown,
   now: number,
   limits: Limits,
+  reword?: Reword,
 ): { readonly spec: ScheduleSpec; readonly anchorAt: number; readonly nextAt: number } {
-  const spec = validate(scheduleSpec, value, 'The schedule');
+  const spec = validateConverted(scheduleSpec, value, 'The schedule', reword);
   checkBudgetTerms(spec.task);
   // Round to whole seconds, the resolution of the timestamps in task ids.
   const anchorAt = Math.floor(now / 1000) * 1000;

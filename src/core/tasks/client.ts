@@ -210,7 +210,7 @@ export interface RunTask extends RunTaskOptions, Omit<TaskSpec, keyof SubmitOpti
 
 /** The argument of client.run(). The fields of schemas/run.json are accepted too. */
 export interface RunOptions
-  extends Pick<SubmitOptions, OfRun | 'onFailure' | 'deadlineAt' | 'deadlineMs'>,
+  extends Pick<SubmitOptions, OfRun | 'onFailure' | 'deadlineAt' | 'deadlineMs' | 'expirationMs'>,
     Omit<RunSpec, OfRun | 'tasks'> {
   /** Its tasks. See docs/guides/runs.md. */
   readonly tasks: readonly RunTask[];

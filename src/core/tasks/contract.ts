@@ -287,6 +287,7 @@ export const runSpec = z.strictObject({
   deadline_ms: relativeMs
     .optional()
     .meta({ description: 'Instead of `deadline_at`: the time from its first submission to the deadline.' }),
+  expiration_ms: expirationMs.optional().meta({ description: 'The expiration of its tasks that state none.' }),
   unique: z
     .strictObject({
       key: uniqueness.shape.key.meta({ description: 'Any string. All runs of a tenant share the keys.' }),

@@ -53,7 +53,7 @@ export function toFields(capability: string, input: unknown, options: SubmitOpti
     throw InvalidInput('The task', "tasks of a run cannot be 'unique': use 'key' instead");
   }
   const constraints = {
-    ...(options.timeoutMs === undefined ? {} : { timeout: options.timeoutMs / 1000 }),
+    ...(options.timeoutMs === undefined ? {} : { timeout: options.timeoutMs / 1000 || options.timeoutMs }),
     ...(options.requiresApproval === undefined ? {} : { requires_approval: options.requiresApproval }),
     ...(options.risk === undefined ? {} : { risk: options.risk }),
   };

@@ -10,7 +10,7 @@ import { colocatedId } from '../../../base/partitions.js';
 import { toClass, toPriority } from '../../../base/priority.js';
 import { requireMemory } from '../../../base/process/memory-budget.js';
 import type { Names } from '../../../base/time/clock.js';
-import { validate } from '../../../base/validation/validate.js';
+import { type Reword, validate, validateConverted } from '../../../base/validation/validate.js';
 import {
   type FailureRule,
   type RunSpec,
@@ -258,7 +258,9 @@ export function prepareRun(
   const given = { ...shared, workflow_type: spec.labels?.workflow_type, wait_for_release: spec.wait_for_release };
   const added = Object.entries(spec.budget === undefined ? given : { ...given, budgeted: true });
   const common = added.some(([, value]) => value !== undefined) ? Object.fromEntries(added) : undefined;
-  const tasks = keyed.map((task, i) => {
+  const { expiration_ms } = spec;
+  const tasks = keyed.map((own, i) => {
+    const task = expiration_ms === undefined ? own : { ...own, expiration_ms: own.expiration_ms ?? expiration_ms };
     const spec = common === undefined ? task : { ...task, ...common };
     return toNewTask(joinTaskId(run, task.key), spec, unique(dependencies[i]!), traceparent, limits, policies);
   });
@@ -303,10 +305,10 @@ function unique(dependencies: NewTask['dependencies']): NewTask['dependencies'] 
 /** Peak bytes of memory per task while a run is validated and stored. */
 const COST_OF_TASK = 3000;
 
-export function validateRunSpec(value: unknown): RunSpec {
+export function validateRunSpec(value: unknown, reword?: Reword): RunSpec {
   const tasks = (value as Partial<RunSpec> | null | undefined)?.tasks;
   if (Array.isArray(tasks)) requireMemory('The run', tasks.length * COST_OF_TASK);
-  return validate(runSpec, value, 'The run');
+  return validateConverted(runSpec, value, 'The run', reword);
 }
 
 /**

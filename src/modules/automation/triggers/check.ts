@@ -2,17 +2,20 @@
 
 import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
+import { isRecord } from '../../../base/is-record.js';
 import { checkJson } from '../../../base/json/encode.js';
 import { urlProblem } from '../../../base/net/addresses.js';
 import { mediaTypeOf } from '../../../base/net/media-type.js';
 import type { Config } from '../../../base/process/config.js';
 import { secretNameProblem } from '../../../base/process/secrets.js';
-import { validate } from '../../../base/validation/validate.js';
+import { validateConverted } from '../../../base/validation/validate.js';
 import { InputNotMovable } from '../../../core/data/values/errors.js';
 import { checkBudgetTerms } from '../../../core/policies/budgets/open.js';
 import { POLICIES } from '../../../core/policies/index.js';
 import { prepareTask } from '../../../core/queue/submit/prepare.js';
 import { RUN_PATTERN } from '../../../core/queue/task/rules/of-pattern.js';
+import { withFields } from '../../../core/tasks/option-fields.js';
+import { inTaskOptions } from '../../../core/tasks/option-problems.js';
 import { checkPattern } from '../patterns/check.js';
 import { patternOf } from '../patterns/files.js';
 import { filterProblem } from './check-filter.js';
@@ -29,17 +32,20 @@ const DEFAULT_PER_MINUTE = 600;
 const invalid = (problem: string) => InvalidInput('The trigger', problem);
 
 /** Throws INVALID_INPUT, PAYLOAD_TOO_LARGE or PATTERN_NOT_FOUND. `isLocal`: see StoredTrigger. */
-export function checkTrigger(spec: unknown, config: Config, isLocal: boolean): CheckedTrigger {
+export function checkTrigger(written: unknown, config: Config, isLocal: boolean): CheckedTrigger {
+  const hasTask = isRecord(written) && isRecord(written.task);
+  const spec = hasTask ? { ...written, task: withFields('The trigger', written.task) } : written;
+  const reword = inTaskOptions(written, { shape: plannedTask.shape });
   checkJson(spec, 'The trigger');
   // Before the schema, whose message would not mention templates.
   const misplaced = misplacedTemplate(spec);
   if (misplaced !== undefined) throw invalid(misplaced);
-  const given = validate(triggerSpec, spec, 'The trigger');
+  const given = validateConverted(triggerSpec, spec, 'The trigger', reword);
   const { when } = given;
   const checked =
     'url' in when || 'capability' in when ? onFailures(given, when, config, isLocal) : onEvents(given, when, config);
   const sample = isEventTrigger(checked) ? sampleOf(checked.task) : checked.task;
-  const { task } = validate(z.object({ task: plannedTask }), { task: sample }, 'The trigger');
+  const { task } = validateConverted(z.object({ task: plannedTask }), { task: sample }, 'The trigger', reword);
   checkBudgetTerms(task);
   const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD, tooLarge: InputNotMovable };
   prepareTask('trigger', task, `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01`, limits, POLICIES);

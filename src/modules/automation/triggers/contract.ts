@@ -13,6 +13,7 @@ import {
 import { priorityInput } from '../../../base/priority.js';
 import { secretName } from '../../../base/process/secrets.js';
 import { scheduledTask } from '../../../core/schedules/contract.js';
+import type { SubmitOptions } from '../../../core/tasks/client.js';
 import { taskLabels, uniqueness } from '../../../core/tasks/contract.js';
 import { stepName } from '../../../core/workflows/histories/contract.js';
 import { type Pattern, pattern } from '../patterns/contract.js';
@@ -224,7 +225,13 @@ export const triggerSpec = z.strictObject({
     description: 'For webhooks, topics and queues: the rate limit, by default 600. Further deliveries wait.',
   }),
 });
-export type TriggerSpec = z.input<typeof triggerSpec>;
+export type TriggerSpec = z.input<typeof triggerSpec> & {
+  /** Its `capability` and `parameters`, and the options of submit(). */
+  readonly task: Pick<
+    SubmitOptions,
+    'timeoutMs' | 'expirationMs' | 'requiresApproval' | 'risk' | 'assignedTo' | 'orderKey' | 'onBudgetSpent'
+  >;
+};
 
 export interface FailureTrigger {
   readonly name: string;
