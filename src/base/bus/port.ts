@@ -178,6 +178,8 @@ export interface QueueState {
 /** The broker. After a reconnect, topology, subscriptions and unconfirmed publishes are restored automatically. */
 export interface Bus {
   readonly state: BusState;
+  /** It has no login, so its messages have no `userId`. Only the in-memory bus has this. */
+  readonly isAnonymous?: true;
   onState(listener: (state: BusState, why?: string) => void): Cancel;
   /** Waits for the first attempt to restore a lost connection, for a few seconds at most. Only a bus with sockets has this. */
   reconnected?(): Promise<void>;

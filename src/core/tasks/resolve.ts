@@ -1,6 +1,7 @@
 // Skips a task, or completes it with a result, for an operator. In both cases its dependents start, and its run does not
 // fail because of it.
 
+import { isDeepStrictEqual } from 'node:util';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { isStoreOutage } from '../../base/errors/store-outage.js';
 import { encodeResult } from '../../base/json/encode.js';
@@ -39,7 +40,10 @@ export async function resolveTask(instance: CoreInstance, id: string, request: R
   const resolution = { id, outcome, by: request.by, decision: { ...decision, ifStart: undefined } };
   let answer = await ports.tasks.resolve(resolution);
   while (answer.outcome === 'more') answer = await ports.tasks.resolve(resolution);
-  if (answer.outcome === 'ended' && answer.reason === outcome.reason) return false;
+  if (answer.outcome === 'ended' && answer.reason === outcome.reason) {
+    if (completion) await requireSameResult(instance, id, completion.result);
+    return false;
+  }
   if (answer.outcome !== 'resolved') throw refusalOf(id, answer);
   const hasEnded = answer.released.ended.some((end) => end.id === id);
   await Promise.all([
@@ -50,6 +54,15 @@ export async function resolveTask(instance: CoreInstance, id: string, request: R
     ports.journal.flush(),
   ]);
   return true;
+}
+
+/** The script has compared the result of a task that is still blocked. */
+async function requireSameResult({ ports, values }: CoreInstance, id: string, given: unknown): Promise<void> {
+  const task = await ports.tasks.find(id);
+  if (task?.status !== 'completed') return;
+  const { result } = await values.load(task);
+  if (!isDeepStrictEqual(result ?? null, JSON.parse(encodeResult(given, 'The result'))))
+    throw OutcomeFixed(id, 'it is completed already, with another result');
 }
 
 function skipped({ by, reason }: ResolveRequest): Resolution['outcome'] {
@@ -105,6 +118,7 @@ function refusalOf(id: string, answer: Exclude<ResolveAnswer, { outcome: 'resolv
       return OutcomeFixed(id, 'its handler may still be running, so try again when that has returned');
     case 'ended':
       if (answer.reason === 'replaced') return OutcomeFixed(id, 'newer work with the same unique key has replaced it');
+      if (answer.reason === 'skipped') return OutcomeFixed(id, 'its branch has ended');
       if (answer.state === 'dead') return OutcomeFixed(id, 'its workflow has retried the step with another task');
       return OutcomeFixed(id, `it is ${answer.state} already${answer.reason && ` (${answer.reason})`}`);
   }

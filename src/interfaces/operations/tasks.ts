@@ -27,6 +27,7 @@ import type { PageFilter } from '../../core/tasks/queries/store.js';
 import { taskNotFound } from '../../core/tasks/refusals.js';
 import { MAX_QUESTION } from '../../core/tasks/rules/approvals.js';
 import { sourceIdOfKey } from '../../core/tasks/source-id.js';
+import { readFixedOutcome } from '../../core/tasks/views/fixed-outcome.js';
 import { withRoot } from '../../core/tasks/views/list.js';
 import { withMaxAttempts } from '../../core/tasks/views/max-attempts.js';
 import { readyForWork } from '../../core/tasks/views/ready.js';
@@ -266,7 +267,14 @@ export const showTask = storeQuery({
     const cost = await ownCost({ costs }, found);
     const loaded = await values.load(await withMaxAttempts({ tasks, agents }, found), max_bytes);
     const [named = found] = await tasksWithPaths(tasks, [loaded]);
-    return { ...named, ...cost, attempts: [...attempts], ...(given && { approved_by_rules: [...given] }) };
+    const fixed = await readFixedOutcome(tasks, found);
+    return {
+      ...named,
+      ...cost,
+      attempts: [...attempts],
+      ...(fixed && { fixed_outcome: fixed }),
+      ...(given && { approved_by_rules: [...given] }),
+    };
   },
 });
 

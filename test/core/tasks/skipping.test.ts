@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { storeReader } from '../../../src/app/stores.js';
 import { agent, capability, NonRetryableError, type Offer, workflow } from '../../../src/index.js';
+import { showTask } from '../../../src/interfaces/operations/tasks.js';
 import { ManualWorld } from '../../../src/interfaces/testing/index.js';
 import { explain } from '../../../src/modules/views/why/read.js';
 
@@ -120,12 +121,36 @@ describe('an operator', () => {
       { delay_ms: 60_000 },
     );
     await world.until(world.client.complete('r.pr', { url: 'é/1', none: [] }, BY));
-    expect(await why('r.pr')).toMatch(/waiting for 1 of 1 task.*then skipped or completed/);
+    expect(await why('r.pr')).toMatch(/waiting for 1 of 1 task.*then completed, without running/);
     expect(await world.until(world.client.outcome('r.pr'))).toMatchObject({
       attempt: 0,
       output: { url: 'é/1', none: [] },
     });
     expect(await world.client.task('r.test')).toMatchObject({ status: 'completed' });
+  });
+
+  it('replaces a decision that has not taken effect', async () => {
+    await start(
+      test.handle(() => ({ passed: 1 })),
+      { delay_ms: 60_000 },
+    );
+    const complete = (url: string) => world.until(world.client.complete('r.pr', { url }, BY));
+    expect([await complete('typo'), await complete('typo')]).toEqual([true, false]);
+    expect(await world.until(world.client.skip('r.pr', BY))).toBe(true);
+    expect(await why('r.pr')).toMatch(/then skipped, without running/);
+    expect([await complete('typo'), await complete('right')]).toEqual([true, true]);
+    expect(await showTask.run(storeReader(world.client.instance), { task_id: 'r.pr' })).toMatchObject({
+      status: 'blocked',
+      fixed_outcome: { status: 'completed', result: { url: 'right' } },
+    });
+    expect(await world.until(world.client.result('r.pr'))).toEqual({ url: 'right' });
+  });
+
+  it('cannot supply another result once the first has taken effect', async () => {
+    await start(flaky, { delay_ms: 60_000 });
+    const complete = (passed: number) => world.until(world.client.complete('r.test', { passed }, BY));
+    expect([await complete(1), await complete(1)]).toEqual([true, false]);
+    await expect(complete(2)).rejects.toMatchObject({ code: 'OUTCOME_FIXED' });
   });
 
   it('cannot supply a result that the capability could not return', async () => {

@@ -143,8 +143,8 @@ class AsyncClient(Messaging, Operating):
         """Submits tasks that depend on each other, and returns their ids by key.
 
         A task has `capability`, `parameters`, `key`, `after`, `on_failure` and the options of submit(). The run accepts
-        `name`, `priority`, `deadline`, `unique`, `labels` and `budget`. If another run holds the unique key, the ids
-        are those of its tasks.
+        `name`, `priority`, `deadline`, `expiration`, `unique`, `labels` and `budget`. If another run holds the unique
+        key, the ids are those of its tasks.
         """
         body = {**to_fields(fields), "tasks": [to_fields(task) for task in tasks]}
         created = await self._create("/api/v1/runs", body, idempotency_key)

@@ -28,6 +28,7 @@ const PUBLISH_TIMEOUT_MS = 10_000;
 export class MemoryBus implements Bus {
   state: BusState = 'ready';
   readonly name: string;
+  readonly isAnonymous = true;
   /** True after disconnect(): the connection is not restored automatically. */
   isDisconnected = false;
   readonly #broker: MemoryBroker;

@@ -5,7 +5,7 @@ import type { ErrorRecord } from '../../../base/errors/record.js';
 import { taskMessage } from '../../tasks/contract.js';
 import type { DeadLetter } from '../dead-letters/contract.js';
 import type { TaskBackup } from '../task/backup.js';
-import { ReplyUnavailable } from '../task/errors.js';
+import { ReplyUnavailable, RunReplyUnavailable } from '../task/errors.js';
 import type { Refusal } from './contract.js';
 import { type ReplyRequest, replyRequestOf } from './request.js';
 import { NO_TASK, type ReplyStore } from './store.js';
@@ -36,6 +36,19 @@ export async function oweOutcome(
     await oweRefusal(tasks, { ...request, traceparent }, refusalOf(id, ReplyUnavailable(id, whyMissing)));
 }
 
+/** For a repeated run, or one that was merged into `holder`. */
+export async function oweOutcomeOfRun(
+  tasks: ReplyStore,
+  id: string,
+  request: ReplyRequest,
+  holder?: string,
+): Promise<void> {
+  const { outcome } = await tasks.oweReply(id, JSON.stringify(request));
+  if (outcome !== 'unknown') return;
+  const why = holder === undefined ? 'it is no longer stored' : `the run '${holder}' holds its unique key`;
+  await oweRefusal(tasks, { ...request, isRun: true }, refusalOf(id, RunReplyUnavailable(id, why, holder ?? id)));
+}
+
 /** For a message on the dead-letter exchange. Does nothing unless its publisher has asked for a reply. */
 export async function oweForDeadLetter(
   tasks: ReplyStore,
@@ -50,7 +63,8 @@ export async function oweForDeadLetter(
   const mayBeStored = id !== undefined && (reason === 'expired' || reason === 'delivery_limit');
   if (mayBeStored && (await tasks.oweReply(id, JSON.stringify(request))).outcome === 'owed') return;
   const traceparent = taskMessage.shape.traceparent.safeParse(message.headers.traceparent).data;
-  await oweRefusal(tasks, { ...request, traceparent: request.traceparent ?? traceparent }, refusalOf(id, error));
+  const traced = { ...request, traceparent: request.traceparent ?? traceparent };
+  await oweRefusal(tasks, source === 'submit' ? { ...traced, isRun: true } : traced, refusalOf(id, error));
 }
 
 /** For a repeated delivery or row, whose request need not be the one that the task keeps. */

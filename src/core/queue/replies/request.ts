@@ -30,6 +30,8 @@ export interface ReplyRequest {
   readonly senders: readonly string[];
   /** The reply, if the message has no task. */
   readonly refusal?: Refusal;
+  /** With `refusal`: the message was a run. */
+  readonly isRun?: true;
   /** Default: that of the task. */
   readonly traceparent?: string | undefined;
   /** Default: the reply is the JSON of the outcome or refusal. */

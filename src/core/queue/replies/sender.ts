@@ -13,7 +13,7 @@ import { brokerUserOf, isAgentUser } from '../../access/identity.js';
 import type { Emitter } from '../../emitter.js';
 import type { CoreInstance } from '../../instance.js';
 import { WORK_POLL_MS, whenPending } from '../../pending-work.js';
-import { ReplyUnavailable } from '../task/errors.js';
+import { ReplyUnavailable, RunReplyUnavailable } from '../task/errors.js';
 import { addressOfDestination, destinationProblem } from './destinations.js';
 import { refusalOf } from './owe.js';
 import { type ReplyFormat, type ReplyRequest, requesterOf } from './request.js';
@@ -52,7 +52,8 @@ export function replySender(
 ): Service {
   const { MUSTER_PREFIX: prefix } = config;
   // Without identities, Muster's processes send no user_id.
-  const own = config.MUSTER_IDENTITY === 'off' ? '' : decodeURIComponent(brokerUserOf(config.AMQP_URL) ?? 'guest');
+  const isAnonymous = config.MUSTER_IDENTITY === 'off' || ports.bus.isAnonymous === true;
+  const own = isAnonymous ? '' : decodeURIComponent(brokerUserOf(config.AMQP_URL) ?? 'guest');
   const isForwarder = (login: string): boolean => login === own || isAgentUser(prefix, login);
   const whyNotGranted = (destination: string) => destinationProblem({ ports, config }, destination);
   const deps = { bus: ports.bus, tasks: ports.tasks, emitter, prefix, isForwarder, render, whyNotGranted, readRun };
@@ -105,7 +106,7 @@ async function send(deps: ReplySenderDeps, reserved: ReservedReply): Promise<Set
       { ...request, traceparent: request.traceparent ?? reserved.traceparent },
       id,
       body,
-      reserved.isRun,
+      reserved.isRun ?? request.isRun,
     );
     return reserved;
   } catch (error) {
@@ -122,14 +123,15 @@ function bodyFor(
   { prefix, isForwarder }: ReplySenderDeps,
   requester: string,
   { refusal, granted }: ReplyRequest,
-  { id, ofTask, outcome }: ReservedReply,
+  { id, ofTask, outcome, isRun }: ReservedReply,
 ): string | undefined {
   if (refusal !== undefined) return JSON.stringify(refusal);
   if (ofTask !== undefined && requesterOf(prefix, JSON.parse(ofTask), isForwarder) === requester) return outcome;
   const how = granted === true ? 'a request for a reply' : 'a reply queue of your login';
-  return JSON.stringify(
-    refusalOf(id, ReplyUnavailable(id, `it is not stored with ${how}, or has the input of another`)),
-  );
+  const error = isRun
+    ? RunReplyUnavailable(id, `it is not stored with ${how}`, id)
+    : ReplyUnavailable(id, `it is not stored with ${how}, or has the input of another`);
+  return JSON.stringify(refusalOf(id, error));
 }
 
 async function publish(

@@ -85,10 +85,7 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
       waitlisted,
       source,
     };
-    if (expiresInMs !== undefined) {
-      const startsBy = startBy(record, await storeTime(), Math.min(expiresInMs, record.expirationMs ?? expiresInMs));
-      Object.assign(arrival, { startBy: startsBy, expirationMs: undefined });
-    }
+    if (expiresInMs !== undefined) Object.assign(arrival, expirationOfMessage(record, await storeTime(), expiresInMs));
     Object.assign(record, arrival);
     if (kind === 'new') return [asNewest(record)];
     // A task that is running must not wait, because it would then run again.
@@ -145,10 +142,15 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
   }
 }
 
-/** The expiration counts from a later start that the publisher has asked for, unless it has passed already. */
-function startBy({ notBefore = 0, unique }: NewTask, now: number, expiresInMs: number): number {
+/**
+ * The fields of a task whose message has `leftMs` of its expiration left. The time counts from a later start that the
+ * publisher has asked for, unless it has passed already.
+ */
+export function expirationOfMessage(task: NewTask, now: number, leftMs: number): Partial<NewTask> {
+  const { notBefore = 0, unique, expirationMs = leftMs } = task;
+  const expiresInMs = Math.min(leftMs, expirationMs);
   const start = Math.max(notBefore, now + (unique?.debounce?.ms ?? 0));
-  return Math.floor((expiresInMs > 0 ? start : now) + expiresInMs);
+  return { startBy: Math.floor((expiresInMs > 0 ? start : now) + expiresInMs), expirationMs: undefined };
 }
 
 /** The task that is stored under this id, unless it is another one. */

@@ -8,7 +8,7 @@ import { toClass } from '../../../base/priority.js';
 import { isoTime } from '../../../base/time/clock.js';
 import type { Run, RunSpec, TaskSpec } from '../../tasks/contract.js';
 import { OutOfTurn } from '../deliver/arrival-order.js';
-import { oweOutcome } from '../replies/owe.js';
+import { oweOutcomeOfRun } from '../replies/owe.js';
 import { DuplicateTask, SubmissionInProgress, TaskNotFound, UnknownDependency } from '../task/errors.js';
 import { checkLabels, inherit } from '../task/lineage.js';
 import type { Origin } from '../task/origin.js';
@@ -18,6 +18,7 @@ import { conflictOf, runDifferences } from './conflict.js';
 import { mayJoinPayer, originBelowPayer, originOfParent } from './parent.js';
 import type { Submission } from './pipeline.js';
 import { NO_LIMITS, prepareRun, withFreeKeys } from './prepare.js';
+import { expirationOfMessage } from './published.js';
 import { isRepeatable, type Placed, type SubmitRequest } from './request.js';
 import type { NewRun, NewTask, RunTerms, SubmitRunAnswer } from './store.js';
 import { hasTenantKeys, withStoredKeys } from './tenant-keys.js';
@@ -39,6 +40,8 @@ export interface SubmittedRun {
 export interface RunArrival extends Pick<RunTerms, 'isEarly'> {
   /** The tasks that could start immediately are delayed until this time. */
   readonly heldUntil?: number | undefined;
+  /** The time within which its tasks without dependencies must start. */
+  readonly expiresInMs?: number | undefined;
 }
 
 type Answer = SubmitRunAnswer | { readonly outcome: 'too_many' };
@@ -131,7 +134,16 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
         reply: origin.reply && JSON.stringify(origin.reply),
         isEarly,
       };
-    return heldUntil === undefined ? records : this.#held(records, heldUntil);
+    return this.#expiring(heldUntil === undefined ? records : await this.#held(records, heldUntil));
+  }
+
+  async #expiring(records: NewTask[]): Promise<NewTask[]> {
+    const { expiresInMs } = this.#arrival;
+    if (expiresInMs === undefined) return records;
+    const now = await this.#writer.deps.storeTime();
+    return records.map((record) =>
+      record.dependencies.length > 0 ? record : { ...record, ...expirationOfMessage(record, now, expiresInMs) },
+    );
   }
 
   /** Tasks that are added after the deadline of their run are new work, and do not get it. */
@@ -197,7 +209,12 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
     // A new run makes its own request due when it ends. The caller that stores an early run also records its request.
     const isRepeat = answer.outcome === 'duplicate' || answer.outcome === 'deduplicated';
     if (origin.reply !== undefined && isRepeat && this.#arrival.isEarly !== true)
-      await oweOutcome(writer.deps.tasks, run, origin.reply, undefined, 'another run holds its unique key');
+      await oweOutcomeOfRun(
+        writer.deps.tasks,
+        run,
+        origin.reply,
+        answer.outcome === 'deduplicated' ? answer.id : undefined,
+      );
     switch (answer.outcome) {
       case 'accepted':
         emitter.emit('run.submitted', {

@@ -335,7 +335,9 @@ while ARGV[i] do
     if mode ~= 'append' and redis.call('EXISTS', KEY.task(join(run, key))) == 1 then discard(id) end
     redis.call('HSET', KEY.task(join(run, key)), unpack(record, 1, size))
     redis.call('SET', KEY.body(join(run, key)), body)
-    policies.accepted(id, to_task({ unpack(record, 1, size) }))
+    local task = to_task({ unpack(record, 1, size) })
+    policies.accepted(id, task)
+    if task.start_by then redis.call('ZADD', KEY.expiring, task.start_by, id) end
     keys[#keys + 1] = key
     if deadline ~= '' then redis.call('ZADD', KEY.deadlines, deadline, id) end
     local waits = add_dependencies(key, dependencies, following - 1) or waits_for == 'edges'

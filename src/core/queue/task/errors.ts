@@ -49,6 +49,12 @@ export const ReplyUnavailable = defineError(
   (id: string, why: string) =>
     `Muster cannot send you the outcome of task '${id}': ${why}. The task may still run; read its outcome with GET /api/v1/tasks/${id}/result.`,
 );
+export const RunReplyUnavailable = defineError(
+  'REPLY_UNAVAILABLE',
+  { status: 409, retryable: false },
+  (id: string, why: string, run: string) =>
+    `Muster cannot send you the outcome of run '${id}': ${why}. Read the outcome with GET /api/v1/runs/${run}/result.`,
+);
 export const SubmissionDiffers = defineError(
   'IDEMPOTENCY_CONFLICT',
   { status: 409, retryable: false },

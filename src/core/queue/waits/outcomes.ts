@@ -7,6 +7,7 @@ import { inBackground, repeat, type Service } from '../../../base/async/service.
 import { Cache, stringBytes } from '../../../base/cache.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { propertyOf } from '../../../base/errors/record.js';
+import { splitTaskId } from '../../../base/names.js';
 import type { Cancel, Clock } from '../../../base/time/clock.js';
 import type { Values } from '../../data/values/values.js';
 import type { Emitter } from '../../emitter.js';
@@ -153,18 +154,20 @@ export class Outcomes {
    * INVALID_INPUT for the id of a run, and with the signal's reason once it aborts; the waiter is then removed.
    */
   async wait(id: string, signal?: AbortSignal): Promise<TaskOutcome> {
-    // A caller that sees the wrong blob store is told so, instead of waiting.
-    const isOutage = (error: unknown) => propertyOf(error, 'code') === 'STORE_UNAVAILABLE';
-    const survivorOf = (merged: string) =>
-      this.#values.throughOutages(() => this.#tasks.survivorOf(merged), signal, isOutage);
     const recent = this.#recent.get(id);
     const outcome: TaskOutcome =
       recent === undefined
-        ? await orSurvivor({ survivorOf }, id, (task) => this.#waitForEnd(task, signal))
+        ? await this.#orSurvivor(id, signal, (task) => this.#waitForEnd(task, signal))
         : JSON.parse(recent);
     // The cache holds only the reference, so it never retains a large result.
     if (outcome.output_blob === undefined) return outcome;
     return this.#values.throughOutages(() => this.#values.load(outcome), signal, isOutage);
+  }
+
+  #orSurvivor<T>(id: string, signal: AbortSignal | undefined, wait: (id: string) => Promise<T>): Promise<T> {
+    const survivorOf = (merged: string) =>
+      this.#values.throughOutages(() => this.#tasks.survivorOf(merged), signal, isOutage);
+    return orSurvivor({ survivorOf }, id, wait);
   }
 
   #waitForEnd(id: string, signal: AbortSignal | undefined): Promise<TaskOutcome> {
@@ -180,10 +183,13 @@ export class Outcomes {
    * Resolves to the outcome of a run once it has ended. A standalone task is also a run. Rejects with TASK_NOT_FOUND
    * for an unknown id, and with the signal's reason once it aborts.
    */
-  async waitForRun(run: string, signal?: AbortSignal): Promise<RunOutcome> {
-    const promise = waitIn(this.#runWaiters, run, this.#clock.monotonic(), signal);
-    this.#askOfRun(run);
-    return promise;
+  waitForRun(id: string, signal?: AbortSignal): Promise<RunOutcome> {
+    return this.#orSurvivor(id, signal, (found) => {
+      const run = found === id ? id : splitTaskId(found).run;
+      const promise = waitIn(this.#runWaiters, run, this.#clock.monotonic(), signal);
+      this.#askOfRun(run);
+      return promise;
+    });
   }
 
   /** If the store is unavailable, the next poll retries. */
@@ -325,4 +331,11 @@ function inRotation<Ended>(waiters: Waiters<Ended>, until: number): string[] {
   return asked.map(([id]) => id);
 }
 
-const NotATask = (id: string) => InvalidInput(`'${id}'`, 'it is a run of several tasks; wait for it with runOutcome()');
+/** A caller that sees the wrong blob store is told so, instead of waiting. */
+const isOutage = (error: unknown): boolean => propertyOf(error, 'code') === 'STORE_UNAVAILABLE';
+
+export const NotATask = (id: string) =>
+  InvalidInput(
+    `'${id}'`,
+    'it is a run of several tasks; wait for it with runOutcome(), or GET /api/v1/runs/{id}/result',
+  );

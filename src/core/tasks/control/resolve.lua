@@ -32,7 +32,9 @@ if state == 'completed' or state == 'cancelled' or task.retired_by then return {
 -- Its dependents would otherwise run beside the newer work.
 if is_replaced(id, task) then return { 'ended', state, 'replaced' } end
 local stored = lazy.fixed_outcome.read(id)
-if stored then return { 'ended', stored.state, stored.reason } end
+-- An operator's later decision replaces one that has not taken effect, but not the end of a branch.
+local is_repeated = stored and stored.reason == outcome.reason and stored.output == outcome.output
+if is_repeated or stored and stored.reason == 'skipped' then return { 'ended', stored.state, stored.reason } end
 
 if state == 'dead' then
   if lazy.grace.lasts(id, task) then return { 'stopping' } end

@@ -9,6 +9,7 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import { extrasIn } from '../../../base/telemetry/trace-extras.js';
 import type { CoreInstance } from '../../instance.js';
+import { expiryOf } from '../../queue/deliver/envelope.js';
 import { checkedReplyRequest, replyRequestOf } from '../../queue/replies/request.js';
 import type { RunArrival, SubmittedRun } from '../../queue/submit/run.js';
 import type { FromWaitlist } from '../../queue/submit/store.js';
@@ -37,9 +38,12 @@ export async function submitPublishedRun(
       );
   }
   const keyed = key === undefined ? spec : { ...spec, idempotency_key: key };
+  const now = ports.clock.now();
+  const expiresAt = expiryOf(message, now);
+  const expiresInMs = expiresAt === undefined ? undefined : expiresAt - now;
   const submit = (traceparent: string) => {
     const origin = { traceparent, traceExtras: extrasIn(message.headers), isAccepted: isUncapped, reply };
-    return taskCommands.submissions.submitRun(keyed, origin, undefined, arrival);
+    return taskCommands.submissions.submitRun(keyed, origin, undefined, { ...arrival, expiresInMs });
   };
   const about = { run: spec.id, tasks: spec.tasks.length, exchange: message.exchange };
   return given === undefined ? submitSpan(about, ports.random, submit) : submit(given);

@@ -1,12 +1,13 @@
 // Long-polling routes for the outcome of a task or run. With `wait`, they respond as soon as it finishes.
 
 import { z } from 'zod';
-import { runId, TASK_ID_PATTERN, taskId } from '../../../base/names.js';
+import { runId, splitTaskId, TASK_ID_PATTERN, taskId } from '../../../base/names.js';
 import { tenantFilter } from '../../../base/paging.js';
 import { gives } from '../../../base/validation/named-schemas.js';
 import { missingPermission } from '../../../core/access/rules.js';
 import { VALUE_ERRORS } from '../../../core/data/values/errors.js';
 import { TaskNotFound } from '../../../core/queue/task/errors.js';
+import { NotATask } from '../../../core/queue/waits/outcomes.js';
 import { isFinal, run, sourceId, type TaskOutcome, taskOutcome, taskState } from '../../../core/tasks/contract.js';
 import { isNotFound } from '../../../core/tasks/pending.js';
 import { findRefusal, refusedOutcome } from '../../../core/tasks/refusals.js';
@@ -100,8 +101,15 @@ async function recordWait(
 /** The response after a timeout: the task's state, or its outcome if it has just finished. */
 async function currentState(call: Lookup, id: string): Promise<RouteResponse> {
   const { client } = call;
-  const task = await client.instance.ports.tasks.find(id);
-  if (task === undefined) return ok(await outcomeOfRefusal(call, id));
+  const { tasks } = client.instance.ports;
+  const task = await tasks.find(id);
+  if (task === undefined) {
+    const survivor = await tasks.survivorOf(id);
+    if (survivor !== undefined) return currentState(call, survivor);
+    // A message that conflicted with this run has left a refusal under its id.
+    if ((await tasks.findRun(id)) !== undefined) throw NotATask(id);
+    return ok(await outcomeOfRefusal(call, id));
+  }
   // client.outcome() would wait for an unavailable blob store, past the time that the caller allowed.
   if (task.result_blob !== undefined) await client.instance.values.read(task.result_blob);
   if (isFinal(task.status)) return ok(await client.outcome(id));
@@ -135,7 +143,10 @@ export const runResult = route({
 
 async function currentRunState(call: Lookup, id: string): Promise<RouteResponse> {
   const found = await call.client.runState(id);
-  if (found === undefined) return refusedRun(call, id);
+  if (found === undefined) {
+    const survivor = await call.client.instance.ports.tasks.survivorOf(id);
+    return survivor === undefined ? refusedRun(call, id) : currentRunState(call, splitTaskId(survivor).run);
+  }
   const { status, done, total } = found;
   if (status !== 'completed' && status !== 'failed') return { status: 202, body: { run: id, status, done, total } };
   return ok({ run: id, status });

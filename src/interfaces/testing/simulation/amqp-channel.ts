@@ -24,7 +24,7 @@ export interface AmqpProperties {
   readonly contentType?: string | undefined;
   /** Set for a compressed body. */
   readonly contentEncoding?: string | undefined;
-  /** The latest start of a task, in ms from now. */
+  /** The latest start of a task or run, in ms from now. */
   readonly expiration?: string | number | undefined;
   /** Such as `x-muster-reply` and `traceparent`. */
   readonly headers?: Readonly<Record<string, HeaderValue>> | undefined;

@@ -6,6 +6,7 @@ import { lastLogLines } from '../../../core/data/output/logs/contract.js';
 import { cost } from '../../../core/policies/costs/contract.js';
 import { givenApproval } from '../../../core/tasks/approvals/contract.js';
 import { pastAttempt, run, TASK_REASONS, task, taskPath, taskState } from '../../../core/tasks/contract.js';
+import { fixedOutcome } from '../../../core/tasks/views/fixed-outcome.js';
 
 export const shownTask = gives(
   'ShownTask',
@@ -14,6 +15,9 @@ export const shownTask = gives(
       description: 'The last 20 failed or lost attempts, oldest first. Retained after the task completes.',
     }),
     cost: cost.optional().meta({ description: 'The usage that the task itself reported, in all its attempts.' }),
+    fixed_outcome: fixedOutcome.optional().meta({
+      description: 'For a blocked task: how it will end, without running, once its dependencies have let it pass.',
+    }),
     approved_by_rules: z.array(givenApproval).optional().meta({
       description: 'The approvals granted automatically by an autonomy rule, and their outcomes.',
     }),

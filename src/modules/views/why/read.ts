@@ -22,6 +22,7 @@ import { remedyCommand } from '../../../core/tasks/replay/advice.js';
 import { Ancestry } from '../../../core/tasks/replay/ancestry.js';
 import { findSupersededTask } from '../../../core/tasks/replay/superseded.js';
 import { quotedFailure } from '../../../core/tasks/rules/error-line.js';
+import { readFixedOutcome } from '../../../core/tasks/views/fixed-outcome.js';
 import { eachTask } from '../../../core/tasks/views/list.js';
 import { withMaxAttempts } from '../../../core/tasks/views/max-attempts.js';
 import { withAlarm } from '../../../core/worker/outages/alarms.js';
@@ -68,6 +69,8 @@ export async function explain(stores: CoreReader, id: string): Promise<Why> {
   const whereabouts = run === undefined ? await pendingTasksOf(stores).locate(id) : undefined;
   const relayed = whereabouts === 'stored' ? await findOrSurvivor(stores.tasks, id) : undefined;
   if (relayed !== undefined) return why(await snapshotOf(stores, relayed.id, relayed));
+  const holder = run === undefined ? await stores.tasks.survivorOf(id) : undefined;
+  if (holder !== undefined) return explain(stores, holder);
   const refusal = run === undefined ? await findRefusal(stores.letters, id) : undefined;
   return why({
     ...(await readFleet(stores)),
@@ -160,6 +163,7 @@ async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<W
       splitByFit(chosen === undefined ? task : { ...task, release: chosen, pinned: true }, fleet.agents, releases)),
     id,
     task: await withMaxAttempts(stores, task),
+    fixed: (await readFixedOutcome(stores.tasks, task))?.status,
     path: (await tasksWithPaths(stores.tasks, [task]))[0]?.path,
     paused: paused.has(task.capability),
     pause: paused.get(task.capability),

@@ -15,6 +15,7 @@ import type { Refusal } from '../../../../core/queue/dead-letters/store.js';
 import { findOwner } from '../../../../core/queue/submit/tenant-keys.js';
 import { TaskNotFound } from '../../../../core/queue/task/errors.js';
 import { labelsText } from '../../../../core/queue/task/labels.js';
+import { FIXED_OUTCOME } from '../../../../core/queue/task/rules/reserved-keys.js';
 import { chainText } from '../../../../core/queue/task/untrusted/rules.js';
 import type { GivenApproval } from '../../../../core/tasks/approvals/contract.js';
 import type { PastAttempt, Task } from '../../../../core/tasks/contract.js';
@@ -215,6 +216,7 @@ function taskText(task: ShownTask): string[] {
     task.progress === undefined
       ? undefined
       : `${Math.round(task.progress.fraction * 100)} % ${task.progress.note ?? ''}`;
+  const supplied = task.fixed_outcome;
   return pairs([
     ['task', paint.bold(task.id)],
     ['name', task.path],
@@ -249,7 +251,8 @@ function taskText(task: ShownTask): string[] {
     ['requires', task.requires?.join(', ')],
     ['release', task.pinned ? `${task.release} (pinned)` : task.release],
     ['agent', task.agent],
-    ['waiting for', task.waiting_for.length === 0 ? undefined : task.waiting_for.join(', ')],
+    ['waiting for', task.waiting_for.filter((target) => target !== FIXED_OUTCOME).join(', ') || undefined],
+    ['then', supplied && `${supplied.status}, without running`],
     ['after', task.after.length === 0 ? undefined : task.after.map((edge) => edge.task).join(', ')],
     ['progress', progress],
     ['warnings', task.warnings?.join('; ')],
@@ -265,6 +268,7 @@ function taskText(task: ShownTask): string[] {
     ['trace', task.traceparent?.split('-')[1]],
     ['input', task.parameters_blob ? `${blobText(task.parameters_blob)}; --json prints it` : json(task.parameters)],
     ['result', task.result_blob ? `${blobText(task.result_blob)}; --json prints it` : json(task.result)],
+    ['supplied result', supplied?.result_blob ? blobText(supplied.result_blob) : json(supplied?.result)],
     ...errorPairs(task.error),
     ...task.attempts.map((attempt): [string, string] => [`attempt ${attempt.attempt}`, attemptText(attempt)]),
   ]);

@@ -60,6 +60,8 @@ export interface WhySnapshot {
   readonly nowMs: number;
   readonly task?: Task;
   readonly path?: string | undefined;
+  /** For a blocked task: how it will end without running. */
+  readonly fixed?: 'completed' | 'skipped' | undefined;
   /** For a running task that waits for a server. */
   readonly outage?: OutageWait | undefined;
   /** A run whose submission was started but not finished. */

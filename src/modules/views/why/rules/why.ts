@@ -8,7 +8,7 @@ import { count, endSentence, list, shorten } from '../../../../base/wording.js';
 import { CHANGED_CODE_ERRORS, OUTAGE_WAIT, RATE_LIMIT_WAIT } from '../../../../core/queue/attempt/rules/verdict.js';
 import { cancelledText } from '../../../../core/queue/graph/cancellation/rules.js';
 import { RESUMED, undoneBy } from '../../../../core/queue/task/rules/of-workflow.js';
-import { APPROVAL, FIXED_OUTCOME, ORDER, REPLACED } from '../../../../core/queue/task/rules/reserved-keys.js';
+import { APPROVAL, ORDER, REPLACED } from '../../../../core/queue/task/rules/reserved-keys.js';
 import { chainText, UNTRUSTED_APPROVAL } from '../../../../core/queue/task/untrusted/rules.js';
 import { STALL_ADVICE } from '../../../../core/registry/stalls.js';
 import { approveCommand } from '../../../../core/tasks/approvals/command.js';
@@ -186,7 +186,7 @@ function explainBlocked(snapshot: StoredTaskSnapshot): Explained {
   }
   const open = dependencies.filter((dependency) => keys.includes(keyOf(dependency.id)));
   const named = open.map((dependency) => `'${keyOf(dependency.id)}' (${stateName(dependency.status)})`);
-  const fixed = task.waiting_for.includes(FIXED_OUTCOME) ? '; it is then skipped or completed, without running' : '';
+  const fixed = snapshot.fixed === undefined ? '' : `; it is then ${snapshot.fixed}, without running`;
   const also = `${isBehind ? ', and for the earlier tasks of its order key' : ''}${approval ? ', and then on an approval' : ''}${fixed}`;
   const of = `${keys.length} of ${count(Math.max(task.after.length, keys.length), 'task')}`;
   return {
