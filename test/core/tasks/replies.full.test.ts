@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { storeReader } from '../../../src/app/stores.js';
-import { delayQueues } from '../../../src/base/bus/names.js';
+import { delayQueues, submitQueue } from '../../../src/base/bus/names.js';
 import { runReply, taskReply } from '../../../src/core/queue/replies/contract.js';
 import { type Client, capability } from '../../../src/index.js';
 import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
@@ -400,5 +400,24 @@ describe('a published run', () => {
     await shop.reply('again', 'completed');
     await rival.publish('mended', run, TO_SUBMIT);
     expect((await rival.reply('mended')).body).toMatchObject(UNAVAILABLE);
+  });
+
+  it('learns that it has expired in the queue of runs, and never starts', async () => {
+    const expiring = { ...TO_SUBMIT, expiration: '200' };
+    const tasks = [{ ...TASK, key: 'a' }];
+    await world.admin.stopManagers();
+    await shop.publish('stale', { id: 'stale', tasks }, expiring);
+    await shop.publish('stale-2', { id: 'stale-2', unique: { key: 'stale', replace: true }, tasks }, expiring);
+    await eventually(
+      () => operator.instance.ports.bus.inspect(submitQueue(world.admin.prefix)),
+      (queue) => queue?.messages === 0,
+    );
+    await world.admin.manager(world.logins.as('manager'));
+    for (const id of ['stale', 'stale-2'])
+      expect(await shop.reply(id)).toMatchObject({
+        body: { id, status: 'refused', error: { code: 'EXPIRED' } },
+        properties: { type: 'run_reply' },
+      });
+    expect(await Promise.all(['stale', 'stale-2'].map((id) => operator.runState(id)))).toEqual([undefined, undefined]);
   });
 });
