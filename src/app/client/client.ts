@@ -388,7 +388,7 @@ export class Client {
   /**
    * Changes the priority of a task that has not started or is between attempts. Its later attempts and new descendants
    * have that priority too. For a run, changes all such tasks, and those that are added later. Resolves to the previous
-   * priority. Rejects with PRIORITY_FIXED if the task is running, or the task or run has ended.
+   * priority. Rejects with PRIORITY_FIXED if the task is running or has ended, or the run has completed or was replaced.
    */
   async setPriority(task: TaskHandle | RunHandle | string, priority: PriorityInput): Promise<Priority> {
     return setPriority(this.#scope, task, priority);

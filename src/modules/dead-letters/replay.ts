@@ -5,6 +5,7 @@
 import type { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
+import { splitTaskId } from '../../base/names.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { deadLetterIdOf } from '../../core/queue/dead-letters/message.js';
 import { keyOf } from '../../core/queue/dead-letters/store.js';
@@ -190,11 +191,21 @@ export class Replay {
     return outcome;
   }
 
+  /** The tasks that may wait for each: its callers, and its dependents if the batch has any of its run. */
   async #tasksAbove(batch: readonly PlannedLetter[]): Promise<TasksAbove> {
+    const runsWithDependents = new Set(
+      batch.flatMap(({ task }) => (task?.after.length ? splitTaskId(task.id).run : [])),
+    );
+    const dependentsOf = async (task: string): Promise<string[]> => {
+      if (!runsWithDependents.has(splitTaskId(task).run)) return [];
+      const { fallen, continuing } = await this.#ancestry.dependents(task);
+      return [...fallen, ...continuing];
+    };
     const above = batch.map(async (one) => {
       const { task, position: { ancestors = [] } = {} } = one.letter;
       const top = ancestors[0] ?? task;
-      return [one, top === undefined ? [] : [...ancestors, ...(await this.#ancestry.adopters(top))]] as const;
+      const callers = top === undefined ? [] : [...ancestors, ...(await this.#ancestry.adopters(top))];
+      return [one, task === undefined ? callers : [...callers, ...(await dependentsOf(task))]] as const;
     });
     return new Map(await Promise.all(above));
   }
@@ -340,7 +351,7 @@ export class Replay {
 
 type TasksAbove = ReadonlyMap<PlannedLetter, readonly string[]>;
 
-/** Divides a batch so that a replayed parent finds its children running, instead of seeing their failures again. */
+/** Divides a batch so that a replayed task finds its children and dependencies running, instead of their failures. */
 function* descendantsFirst(batch: readonly PlannedLetter[], tasks: TasksAbove): Iterable<readonly PlannedLetter[]> {
   const above = new Set(batch.flatMap((one) => tasks.get(one)!));
   const isAbove = ({ letter }: PlannedLetter): boolean => above.has(letter.task ?? '');

@@ -16,7 +16,8 @@ export interface Outcome {
 
 /** See node_modules/muster/schemas/run.json. */
 const runOf = (night: string, repo: string, isUrgent: boolean) => ({
-  // Publishing an id again creates no second run. An id cannot contain a dot.
+  // Publishing an id again creates no second run: the unique key remembers its last 400 runs, until 30 days after
+  // the latest. An id cannot contain a dot.
   id: `${night}-${repo.replaceAll('.', '_')}`,
   name: `Upgrade ${repo}`,
   priority: isUrgent ? 'P0' : 'P2',

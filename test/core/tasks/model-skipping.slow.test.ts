@@ -34,6 +34,30 @@ it('after all repairs, every task has the end that its dependencies predict, and
   );
 });
 
+it('after a missed deadline, the tasks that could have run are the only ones to replay', async () => {
+  await fc.assert(
+    fc.asyncProperty(fc.integer(), fc.integer({ min: 2, max: 10 }), async (seed, size) => {
+      const chance = new Chance(seed);
+      const { store, clock, model } = await embeddedTasks();
+      const keys = Array.from({ length: size }, (_, i) => `t${chance.below(10)}-${i}`);
+      const tasks = keys.map((key, i) => {
+        const dependencies = chance.some(keys.slice(0, i), 3).map((on) => ({ key: on, rule: chance.one(RULES) }));
+        return aTask(`r.${key}`, { dependencies, deadlineAt: clock.now() + 1000 });
+      });
+      await store.submitRun({ run: 'r', tasks, labels: {}, digest: 'd', append: false }, aContext());
+      clock.advance(1000);
+      for (const { id } of await store.overdue(0, 100)) await store.cancel(id, { state: 'dead', reason: 'deadline' });
+      expect((await model()).runs.get('r')).toMatchObject({ state: 'failed' });
+      for (const { id, dependencies } of tasks) if (dependencies.length === 0) await store.redrive({ id });
+      const { tasks: stored } = await model();
+      expect(tasks.map(({ id }) => stored.get(id)!.state)).toEqual(
+        tasks.map(({ dependencies }) => (dependencies.length === 0 ? 'ready' : 'blocked')),
+      );
+    }),
+    { numRuns: caseCount(100) },
+  );
+});
+
 function predict(tasks: readonly NewTask[], fates: ReadonlyMap<string, Fate>): Record<string, string> {
   const ends: Record<string, string> = {};
   for (const { id, dependencies } of tasks) {

@@ -3,6 +3,7 @@
 import { capability, type RunOptions, workflow } from 'muster';
 import { audit } from '../../../src/modules/views/audit/run.js';
 import {
+  DAY,
   delay,
   final,
   offer,
@@ -113,6 +114,17 @@ describe('a task', () => {
     expect(await result(next)).toBe('b');
   });
 
+  it('is not replaced by a repeat of an older submission that has expired', async () => {
+    await offer(work);
+    const submitOld = () => submit('work', { name: 'a' }, { idempotencyKey: 'a' });
+    await submitOld();
+    await world.advance(DAY + 60_000);
+    const next = await submit('work', { name: 'b', ms: 5000 });
+    expect(await submitOld()).toBe(next);
+    await result(next);
+    expect(log).toEqual(['a starts', 'a returns', 'b starts', 'b returns']);
+  });
+
   it('wins in the order of publication, even if an older one is published again', async () => {
     await offer(work);
     for (const name of ['a', 'b', 'c', 'a']) {
@@ -190,6 +202,34 @@ describe('a run', () => {
     expect(log).toEqual(['a starts', 'a returns', 'b starts', 'b returns']);
   });
 
+  it.each([
+    ['skipped', () => world.client.skip('a.x', { reason: 'stuck' })],
+    ['completed', () => world.client.complete('a.x', 'a', { reason: 'stuck' })],
+  ])('waits for the handler of a task that an operator has %s', async (_, resolve) => {
+    await offer(work);
+    await run('a', [step('x', { name: 'a', ms: 100_000 })]);
+    await world.until(resolve());
+    await run('b', [step('x', { name: 'b' })]);
+    await finished('b');
+    expect(log).toEqual(['a starts', 'a returns', 'b starts', 'b returns']);
+  });
+
+  it.each([0, 5000])('accepts no further task once a newer one has its key (its task takes %d ms)', async (ms) => {
+    await offer(work);
+    await run('a', [step('x', { name: 'a', ms })]);
+    await run('b', [step('x', { name: 'b' })]);
+    const added = world.client.submit('work', { name: 'late' }, { after: ['a.x'], onFailure: 'continue' });
+    await expect(world.until(added)).rejects.toThrow("run 'a' was replaced by 'b'");
+  });
+
+  it('counts the wait for its predecessor towards an expiration', async () => {
+    await offer(work);
+    await run('a', [step('x', { name: 'a', ms: 25_000 })]);
+    await run('b', [step('x', { name: 'b' }, { expirationMs: 1000 })]);
+    expect(await outcome('b.x')).toMatchObject({ error: { code: 'EXPIRED' } });
+    expect(log).toEqual(['a starts']);
+  });
+
   it('can be stored in several calls', async () => {
     await offer(work);
     await run('a', [step('x', { name: 'a', ms: 5000 })]);
@@ -247,6 +287,16 @@ describe('a published run', () => {
     for (const id of ['a', 'b', 'c', 'a']) await publish(undefined, { id });
     await world.advance(20_000);
     expect(await statuses('a', 'b', 'c')).toEqual(['failed', 'failed', 'completed']);
+  });
+
+  it('neither runs again nor replaces a newer one after its record has expired', async () => {
+    await offer(work);
+    await publish(undefined, { id: 'a' });
+    await world.advance(DAY + 60_000);
+    for (const id of ['a', 'b', 'a']) await publish(undefined, { id });
+    await world.advance(20_000);
+    expect(await statuses('a', 'b')).toEqual([undefined, 'completed']);
+    expect(log).toHaveLength(4);
   });
 
   it('is not stored from its original, which any manager may take', async () => {

@@ -8,7 +8,7 @@ import { TreeCanceller } from '../../../src/core/queue/graph/cancellation/sweep.
 import type { NewTask } from '../../../src/core/queue/submit/store.js';
 import type { TaskStore } from '../../../src/core/stores.js';
 import { isFinal } from '../../../src/core/tasks/contract.js';
-import type { Chance } from '../../support/task-commands.js';
+import { type Chance, RESOLUTIONS } from '../../support/task-commands.js';
 import { type EmbeddedTasks, embeddedTasks } from '../../support/task-model.js';
 import { aContext, COMPLETE, DIE } from '../../support/task-stage.js';
 
@@ -72,9 +72,16 @@ export async function playReplacements(chance: Chance, shape: () => readonly New
     if (handlers.size === 0) return;
     const [id, token] = chance.one([...handlers]);
     handlers.delete(id);
-    if (isLost && (await store.find(id))?.status === 'cancelled') return;
+    if (isLost && (await store.find(id))?.status !== 'running') return;
     const { outcome } = await store.settle({ id, token, holder: 'ann-1', verdict: chance.hit(0.2) ? DIE : COMPLETE });
     if (outcome === 'stale') await store.extend(id, token, 0);
+  }
+
+  /** An operator ends a task whose handler continues. */
+  async function resolve(): Promise<void> {
+    if (handlers.size === 0) return;
+    const outcome = chance.one(Object.values(RESOLUTIONS));
+    await store.resolve({ id: chance.one([...handlers.keys()]), outcome, by: 'olga' });
   }
 
   async function manage(manager = crashing()): Promise<void> {
@@ -85,7 +92,7 @@ export async function playReplacements(chance: Chance, shape: () => readonly New
   }
 
   const repeat = () => chance.one(runs)();
-  const moves = [submit, repeat, start, start, start, finish, () => finish(true), manage, manage];
+  const moves = [submit, repeat, start, start, start, finish, () => finish(true), resolve, manage, manage];
   await submit();
   for (let step = 0; step < steps; step++) await chance.one(moves)();
 

@@ -117,6 +117,10 @@ if needs_approval == '1' then
   redis.call('HDEL', key, TASK.risk)
   redis.call('SADD', KEY.open(id), '#approval')
 end
+-- A dependency that it has continued without may have been replayed too. A replayed workflow waits for its compensation.
+if task.in_run and not has_undo_key(id) and not redis.call('HGET', KEY.run(run), RUN.never_continues) then
+  redis.call('HSET', key, TASK.continues, 1)
+end
 local ready = {}
 -- A task that died while blocked (at its deadline, for example) resumes waiting for its dependencies or approval.
 if redis.call('EXISTS', KEY.open(id)) == 1 then

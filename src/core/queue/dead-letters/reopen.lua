@@ -62,7 +62,8 @@ local function revive(parent, budget)
       then
         reopen(child_id, true, child.deadline_at, child.root)
         store_waiting(child_id, 'blocked')
-        redis.call('HDEL', child_key, TASK.failed_dependencies)
+        -- Its expiration begins again when its dependencies have ended.
+        redis.call('HDEL', child_key, TASK.failed_dependencies, TASK.start_by)
         if child.order_key then lazy.order.rejoin(child_id) end
         if redis.call('EXISTS', KEY.fallen(child_id)) == 1 then redis.call('RPUSH', reviving, name) end
       end

@@ -130,11 +130,11 @@ local function end_task(id, state, reason, output, err, parents, task, field, is
   end
 end
 
--- Ends a blocked task because its dependency `parent` is dead or cancelled. With rule 'f' (fail) it ends in the same
--- state; with 's' (skip) it is cancelled.
+-- Ends a blocked task because its dependency `parent` is dead or cancelled. With rule 's' (skip) it is cancelled, and
+-- otherwise it ends in the same state.
 local function end_dependent(id, capability, rule, parent, parent_state, parents, ended)
   local state, reason = 'cancelled', 'dependency_skipped'
-  if rule == 'f' then
+  if rule ~= 's' then
     state = parent_state
     reason = parent_state == 'dead' and 'dependency_failed' or 'dependency_cancelled'
   end
@@ -159,6 +159,13 @@ local function skip_dependent(id, task, parent, parents, ended)
   if task.state == 'blocked' then return lazy.fixed_outcome.apply(id, outcome, parents, ended) end
   redis.call('SREM', KEY.open(id), (select(2, split(parent))))
   lazy.fixed_outcome.store(id, task, outcome)
+end
+
+-- Whether a task that is past its deadline fails with a dependency in spite of the rule 'c' (continue). It can no longer
+-- start, and a repair of that dependency then revives it.
+local function is_too_late_to_continue(task, parent_state, parent_reason)
+  local is_waiting = task.state == 'blocked' or ended_by_dependency(task.state, task.reason)
+  return is_waiting and is_late(task.deadline_at) and can_reopen(parent_state, parent_reason)
 end
 
 local is_releasing
@@ -205,6 +212,7 @@ local function release_dependents(parents, budget, ready, ended)
       parent_state, parent_reason, mark = dependency.state or 'completed', dependency.reason, dependency.untrusted
     end
     local has_passed = is_passed(parent_state, parent_reason)
+    local undo = parent_reason and lazy.awaited_undo(id, parent_reason)
     mark = mark and lazy.untrusted.passed_on(id, mark)
     for _, entry in ipairs(dependents) do
       local rule, key = decode_edge(entry)
@@ -212,10 +220,10 @@ local function release_dependents(parents, budget, ready, ended)
       local task = blocked[child] or read_task(child)
       local waits = task.state == 'blocked'
       if waits or can_reopen(task.state, task.reason) then
-        if has_passed or rule == 'c' then
+        if has_passed or rule == 'c' and not lazy.is_too_late_to_continue(task, parent_state, parent_reason) then
           local open = KEY.open(child)
           local removed = redis.call('SREM', open, parent)
-          if not has_passed then
+          if not has_passed or undo and key ~= undo then
             task.continues = true
             redis.call('HSET', KEY.task(child), TASK.continues, 1)
           end
@@ -224,7 +232,7 @@ local function release_dependents(parents, budget, ready, ended)
             local count = open_count[child] and open_count[child] - removed or redis.call('SCARD', open)
             if count == 0 then
               blocked[child], open_count[child] = nil, nil
-              if parent_state ~= 'completed' and not task.order_key and string.find(child, '[.-]undo%-%d+$') then
+              if parent_state ~= 'completed' and not task.order_key and has_undo_key(child) then
                 local order_key = redis.call('HGET', KEY.task(id), TASK.order_key)
                 if order_key and lazy.order.inherit(child, id, order_key) then task.order_key = order_key end
               end

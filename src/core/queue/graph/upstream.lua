@@ -1,5 +1,6 @@
 -- A task that continues after a failed dependency starts only when everything above that dependency has ended: a task
 -- fails with its first failed dependency, while the others may still run. A lazy module.
+-- The compensation of a workflow that an operator has skipped or completed counts as a part of that workflow.
 --
 -- An operator may cancel a dependency to get past an approval, so above such a task, blocked tasks do not count.
 
@@ -23,6 +24,11 @@ local function find_unfinished(id, task)
         -- A replayed ancestor may be blocked behind this task in its order key.
         local is_skipped = above.state == 'blocked' and (task.order_key or is_waived[below])
         if above.state and not above.finished_at and not is_skipped then return key end
+        local undo = awaited_undo(above_id, above.reason)
+        if undo and not is_final(redis.call('HGET', KEY.task(join(run, undo)), TASK.state)) then
+          if not has_undo_key(id) then return undo end
+          is_skipped = true
+        end
         has_skipped = has_skipped or is_skipped
         is_waived[above_id] = is_waived[below] or above.reason == 'cancelled_by_request'
         if not above.started_at then pending[#pending + 1] = above_id end

@@ -34,6 +34,8 @@ end
 local function merge(submission)
   local unique, debounce = submission.options.unique, submission.options.debounce
   if submission.task.replaces then
+    local survivor = submission.options.is_newest and lazy.replace.survivor_of(unique, submission.id)
+    if survivor then return survivor end
     local latest, tenant = lazy.replace.latest(unique), submission.task.tenant
     local is_foreign = latest and tenant and (redis.call('HGET', KEY.task(latest), TASK.tenant) or tenant) ~= tenant
     -- Work that is stored again is older than the latest holder.
@@ -151,7 +153,10 @@ end
 local function hold_unique_key(submission)
   local id, options = submission.id, submission.options
   local window = tonumber(options.span)
-  if options.is_newest then submission.marked = lazy.replace.take(options.unique, id) end
+  if options.is_newest then
+    submission.marked = lazy.replace.take(options.unique, id)
+    if submission.task.digest and not submission.task.parent then lazy.replace.remember(options.unique, id) end
+  end
   redis.call('HSET', KEY.uniques, options.unique, id)
   if window then
     redis.call('ZADD', KEY.windows, now + window, options.unique)

@@ -116,6 +116,7 @@ export function redisNewTasks(
         case 'tree_cancelled':
           return { outcome, top: rest[0] as string };
         case 'deduplicated':
+        case 'replaced':
           return { outcome, id: rest[0] as string };
         case 'order_full':
         case 'task_exists':

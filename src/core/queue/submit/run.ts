@@ -224,6 +224,8 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
         throw SubmissionInProgress(run);
       case 'no_run':
         throw TaskNotFound(run);
+      case 'replaced':
+        throw InvalidInput('The task', `run '${run}' was replaced by '${answer.id}', and accepts no further tasks`);
       case 'task_exists':
         throw DuplicateTask(answer.key);
       case 'unknown_dependency':

@@ -190,6 +190,8 @@ export type SubmitRunAnswer =
   /** Nothing was stored, because the run with this id holds the same unique key, or did at an earlier try. */
   | { readonly outcome: 'deduplicated'; readonly id: string }
   | { readonly outcome: 'no_run' }
+  /** `id` has replaced the run to append to. */
+  | { readonly outcome: 'replaced'; readonly id: string }
   /** `key`: the order key that would have too many unfinished tasks. */
   | { readonly outcome: 'order_full'; readonly key: string }
   | AboveWatermark

@@ -41,6 +41,7 @@
 --   {"full", used bytes, maxmemory}: Redis has reached the watermark
 --   {"refused", ...}: see refusal.lua
 --   {"no_run"}: the run to append to does not exist
+--   {"replaced", id of the run or task that has replaced the run to append to}
 --   {"order_full", order key}: it would have too many unfinished tasks
 --   {"task_exists", key}
 --   {"unknown_dependency", key, key of the dependency}
@@ -69,7 +70,7 @@ if archived then return { 'archived', archived } end
 local FIRST_RECORD = 20 + shared
 local run_key = KEY.run(run)
 local members = KEY.members(run)
-local of_run = HMGET(run_key, RUN.state, RUN.unique, RUN.replaces)
+local of_run = HMGET(run_key, RUN.state, RUN.unique, RUN.replaces, RUN.replaced_by)
 local status = of_run.state
 -- For append: key -> state and reason of each existing task that new tasks depend on.
 local states, reasons = {}, {}
@@ -149,8 +150,17 @@ end
 local cancelled_top = cancelled_above(lineage)
 if cancelled_top then return { 'tree_cancelled', cancelled_top } end
 
+-- New work would run beside the successor. A task of the run that is not cancelled, such as compensation, may add some.
+if mode == 'append' and subjects ~= '' and split(string.match(lineage, '%S+$') or '') ~= run then
+  local successor = of_run.replaced_by
+    or redis.call('HGET', KEY.task(run), TASK.replaced_by)
+    or of_run.replaces and lazy.replace.latest(of_run.unique)
+  if successor and successor ~= run then return { 'replaced', successor } end
+end
+
 -- A run takes its key with its last call, so every call checks that the key is free.
 local holder = terms.unique and not terms.replaces and redis.call('HGET', KEY.uniques, terms.unique)
+  or terms.replaces and lazy.replace.survivor_of(terms.unique, run)
 if holder then
   if digest ~= '' then lazy.merges.record(run, holder, digest) end
   return { 'deduplicated', holder }
@@ -281,7 +291,9 @@ local function add_dependencies(key, first, last)
     local has_passed = is_passed(state, reasons[dependency])
     if has_passed or (rule == 'c' and (state == 'dead' or state == 'cancelled')) then
       -- The dependency is already satisfied.
-      if not has_passed then redis.call('HSET', KEY.task(join(run, key)), TASK.continues, 1) end
+      if not has_passed or awaited_undo(join(run, dependency), reasons[dependency]) then
+        redis.call('HSET', KEY.task(join(run, key)), TASK.continues, 1)
+      end
       if marks[dependency] then
         local untrusted = lazy.untrusted
         untrusted.set(join(run, key), untrusted.passed_on(join(run, dependency), marks[dependency]))
@@ -336,6 +348,10 @@ while ARGV[i] do
     redis.call('HSET', KEY.task(join(run, key)), unpack(record, 1, size))
     redis.call('SET', KEY.body(join(run, key)), body)
     policies.accepted(id, to_task({ unpack(record, 1, size) }))
+    local workflow = mode == 'append' and has_undo_key(id) and string.match(body, '"parameters":{"%$undo":"([^"]+)"')
+    if workflow and split(workflow) == run and states[select(2, split(workflow))] then
+      redis.call('HSET', KEY.task(workflow), TASK.undo, key)
+    end
     keys[#keys + 1] = key
     if deadline ~= '' then redis.call('ZADD', KEY.deadlines, deadline, id) end
     local waits = add_dependencies(key, dependencies, following - 1) or waits_for == 'edges'
@@ -377,6 +393,7 @@ if #roots > 0 then redis.call('RPUSH', KEY.dependents(run), unpack(roots)) end
 -- A run that replaces one of its own ancestors survives that cancellation.
 local function replace_predecessor()
   local marked, root = lazy.replace.take(terms.unique, run), string.match(lineage, '^%S+')
+  if digest ~= '' and not root then lazy.replace.remember(terms.unique, run) end
   for _, key in ipairs(marked[root or ''] and redis.call('LRANGE', members, 0, -1) or {}) do
     lazy.cancel_marks.exempt(root, join(run, key))
   end

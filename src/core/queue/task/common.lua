@@ -79,6 +79,9 @@ local function is_final(state) return not state or state == 'completed' or state
 -- Whether the code that has this token may write. `task` needs the fields state, token and resident.
 local function accepts_token(task, token) return (task.state == 'running' or task.resident) and task.token == token end
 
+-- Whether a task has the kind of id that compensation tasks have (rules/of-workflow.ts).
+local function has_undo_key(id) return string.find(id, '[.-]undo%-%d+$') ~= nil end
+
 local function next_attempt(task) return (tonumber(task.attempt) or 0) + 1 end
 
 -- Matches the priority in a body. The field precedes all text that users choose.
@@ -265,9 +268,9 @@ end
 local function unblock(id, ready, task)
   task = task or read_task(id)
   if task.continues and lazy.upstream(id, task) then return end
+  begin_expiration(id, task, now)
   if task.replaces and lazy.waits_for_replaced(id, task) then return store_waiting(id, 'blocked') end
   policies.leaving(id, task, 'blocked')
-  begin_expiration(id, task, now)
   local not_before = tonumber(task.not_before or '')
   if not_before and not_before > now then
     redis.call('ZADD', KEY.timers, not_before, id)
@@ -421,6 +424,13 @@ end
 
 -- Whether the dependents of a task may start under every rule.
 local function is_passed(state, reason) return state == 'completed' or reason == 'skipped_by_request' end
+
+-- The key of the compensation task of a workflow that an operator has skipped or completed | false. Its dependents wait
+-- for that task (graph/upstream.lua).
+local function awaited_undo(id, reason)
+  local is_resolved = reason == 'skipped_by_request' or reason == 'completed_by_request'
+  return is_resolved and redis.call('HGET', KEY.task(id), TASK.undo)
+end
 
 -- Whether a finished task can be reopened.
 local function can_reopen(state, reason) return state == 'dead' or ended_by_dependency(state, reason) end

@@ -159,13 +159,15 @@ export const OutcomeFixed = defineError(
 
 const WHY_FIXED: Readonly<Record<string, string>> = {
   running: 'an agent is running it. Try again when it is suspended or waits for a retry',
+  completed_run: 'the run has completed',
+  replaced_run: 'the run was replaced. Change the priority of the newer run',
 };
-/** `why`: the state of the task. */
+/** `why`: the state of the task or run. */
 export const PriorityFixed = defineError(
   'PRIORITY_FIXED',
   { status: 409, retryable: false },
   (id: string, why: string) =>
-    `The priority of task '${id}' cannot be changed: ${WHY_FIXED[why] ?? `it is ${why}. Submit a new task with that priority`}.`,
+    `The priority of '${id}' cannot be changed: ${WHY_FIXED[why] ?? `it is ${why}. Submit a new task with that priority`}.`,
 );
 
 export const TooManyDescendants = defineError(

@@ -1,7 +1,7 @@
 -- A task with an expiration never starts after TASK.start_by. Part of common.lua.
 --
 -- The time begins when its dependencies have ended and its delay is over. Every other wait counts: for an approval, an
--- order key, a limit or an agent. The expiration ends when its handler first starts, and with a replay.
+-- order key, replaced work, a limit or an agent. The expiration ends when its handler first starts, and with a replay.
 
 -- A move counts as a death (control/move.lua).
 local function was_replayed(task)
@@ -30,7 +30,7 @@ local function begin_expiration(id, task, since)
   end
   local ms = task.expiration or default_expirations[capability]
   -- Compensation has the capability of its workflow, but is never stale.
-  if not ms or lazy.was_replayed(task) or string.find(id, '[.-]undo%-%d+$') then return end
+  if not ms or lazy.was_replayed(task) or has_undo_key(id) then return end
   task.expiration = ms
   redis.call('HSET', KEY.task(id), TASK.expiration, ms)
   lazy.expire_at(id, task, math.max(tonumber(since), tonumber(task.not_before) or 0) + ms)

@@ -70,6 +70,10 @@ export const taskKeys = {
     (digest: string) => `waiters:#successors:${digest}`,
     'list per unique key; ids of the tasks that wait for the replaced work to stop; until then',
   ),
+  holders: key(
+    (digest: string) => `waiters:#holders:${digest}`,
+    'string per unique key with `replace`; digests of the ids of its last 400 holders; expires 30 days after the last',
+  ),
   namedEnds: key(
     'waiters:#named-ends',
     'zset; id of a run with a name -> ms when it last ended; with the run, and at most 10,000',
@@ -292,6 +296,7 @@ export const queueFields = {
   replaces: text('rpk', 'digest of the unique key with `replace` of the task or its run'),
   replaceable: flag('rpa', '1: newer work may replace it or a task above it, and then waits for its handler'),
   replaced_by: text('rpb', 'the task that has replaced it'),
+  undo: text('und', 'for a workflow: the key of its latest compensation task'),
   body_tail: number('bt', 'for a debounced task: bytes of its body after the parameters'),
   merged: number(
     'mg',

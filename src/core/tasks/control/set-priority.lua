@@ -6,7 +6,7 @@
 -- Reply:
 --   {"set", previous class, capability, {tasks that are now ready}}
 --   {"run", previous class of the run | ''}: the id is that of a run, and tasks that are added to it get the class
---   {"refused", state}: it is running or has ended
+--   {"refused", state}: it is running or has ended. For a run: 'completed_run' | 'replaced_run'
 --   {"unknown"}
 
 -- @include core/queue/task/prelude
@@ -14,17 +14,18 @@
 local id, class = unpack(ARGV, 4, 5)
 local key, task = KEY.task(id), read_task(id)
 if not task.state then
-  local run = HMGET(KEY.run(id), RUN.state, RUN.priority)
+  local run = HMGET(KEY.run(id), RUN.state, RUN.priority, RUN.replaced_by)
   if not run.state or run.state == 'open' then return { 'unknown' } end
-  if run.state ~= 'running' then return { 'refused', run.state } end
+  if run.replaced_by then return { 'refused', 'replaced_run' } end
+  if run.state == 'completed' then return { 'refused', 'completed_run' } end
   redis.call('HSET', KEY.run(id), RUN.priority, class)
   return { 'run', run.priority or '' }
 end
 if is_open(id) then return { 'unknown' } end
 local state, previous = task.state, task.priority
-if state == 'running' or state == 'completed' or state == 'dead' or state == 'cancelled' then
-  return { 'refused', state }
-end
+-- A task that a replay or skip can reopen follows the priority of its run.
+local follows_run = can_reopen(state, task.reason) and redis.call('HGET', KEY.run((split(id))), RUN.priority) == class
+if state == 'running' or is_final(state) and not follows_run then return { 'refused', state } end
 if class == previous then return { 'set', tonumber(previous), task.capability, {} } end
 
 local function store_class()

@@ -30,7 +30,7 @@ export type PriorityAnswer =
     }
   /** The id is that of a run. Its stored tasks are unchanged, and those that are added get the priority. */
   | { readonly outcome: 'run'; readonly previous: PriorityClass | undefined }
-  /** The task is running or has ended. */
+  /** The task is running or has ended, or the run has completed or was replaced. */
   | { readonly outcome: 'refused'; readonly state: string }
   | { readonly outcome: 'unknown' };
 

@@ -23,6 +23,7 @@ import type { TaskStore } from '../../stores.js';
 import type { Task, TaskOutcome, TaskState } from '../contract.js';
 import { answerKeysIn, QUESTION } from '../rules/approvals.js';
 import { readApprovals } from './approvals.js';
+import { lateDependencies } from './late-dependencies.js';
 import { indexedTenant, runPages, taskPages } from './pages.js';
 import { type FieldName, fieldsOf, type Outline, replies, storedNames, TaskReader } from './reading.js';
 import {
@@ -567,6 +568,7 @@ export function taskQueries(connection: TaskConnection) {
       return query('overdue', async () => {
         const now = await storeTime();
         const found: (Overdue | Expiring)[] = [];
+        const followsDependency = lateDependencies({ redis, keys }, now);
         for (let from = 0; found.length < limit; from += PAGE) {
           const { deadlines } = keys;
           const entries = await redis.zrangebyscore(deadlines, '-inf', now, 'WITHSCORES', 'LIMIT', from, PAGE);
@@ -579,13 +581,15 @@ export function taskQueries(connection: TaskConnection) {
               .hget(keys.run(splitTaskId(id).run), RUN.state.stored);
           }
           const stored = await replies(pipeline);
-          ids.forEach((id, i) => {
+          const page = ids.map(async (id, i) => {
             const [hash, body, run] = stored.slice(i * 3, i * 3 + 3) as [Hash, string | null, string | null];
             const task = readHash(TASK, hash);
             const overdue = toOverdue(id, task, body, Number(entries[2 * i + 1]), now, graceMs);
             // The tasks of a run that is still being submitted are not yet accepted and cannot be ended.
-            if (overdue !== undefined && (run !== 'open' || isAlone(id, task))) found.push(overdue);
+            if (overdue === undefined || (run === 'open' && !isAlone(id, task))) return [];
+            return task.state === 'blocked' && (await followsDependency(id)) ? [] : [overdue];
           });
+          found.push(...(await Promise.all(page)).flat());
           if (ids.length < PAGE) break;
         }
         const expiring = await redis.zrangebyscore(keys.expiring, '-inf', now, 'LIMIT', 0, limit);

@@ -34,7 +34,7 @@ const REDIS = {
     'returnAddress archiveDue erasure streamCopier stoppedTenants tenantKeys endLog',
     'relays relayQuestions relayAnswer erasedEvents replies failedReplies commitMark referrers referred',
     'releases releaseCapabilities releaseRuns pinned traits kinds routes',
-    'replacing replaced successors namedEnds',
+    'replacing replaced successors holders namedEnds',
   ),
   expiringWithinAMinute: words('outageWait alarm unasked'),
   ofTheInstallation: words(

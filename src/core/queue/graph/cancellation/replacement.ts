@@ -87,6 +87,6 @@ export class Replacements {
 
   async #hasStopped({ id, status, attempt }: TreeTask): Promise<boolean> {
     if (!isFinal(status)) return false;
-    return status === 'completed' || attempt === 0 || !(await this.#deps.tasks.isStopping(id));
+    return attempt === 0 || !(await this.#deps.tasks.isStopping(id));
   }
 }

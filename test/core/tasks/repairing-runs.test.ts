@@ -1,0 +1,108 @@
+// Invariant: one replay or skip repairs a failed run, whatever its keys, and no task starts before its dependencies end.
+
+import { capability, type RunOptions, workflow } from 'muster';
+import { delay, final, offer, outcome, replay, useManualWorld, world } from '../worker/manual-workflows.js';
+
+useManualWorld();
+
+const log: string[] = [];
+beforeEach(() => log.splice(0));
+
+const work = capability('work').handle(async (input, { id, signal }) => {
+  log.push(`${id} starts`);
+  await delay((input as { ms?: number }).ms ?? 0);
+  if (!signal.aborted) log.push(`${id} ends`);
+});
+const slow = (key: string, more = {}) => ({ key, capability: 'work', parameters: { ms: 10_000 }, ...more });
+const quick = (key: string, after: string[], more = {}) => ({ key, capability: 'work', after, ...more });
+const finished = () => world.until(world.client.runOutcome('r'));
+const skip = (id: string) => world.until(world.client.skip(id, { reason: 'flaky' }));
+const replayRun = () => world.until(world.client.deadLetters.replay({ run: 'r' }));
+
+async function run(tasks: RunOptions['tasks'], options: Partial<RunOptions> = {}): Promise<void> {
+  await world.until(world.client.run({ id: 'r', tasks, ...options }));
+  await world.advance(20_000);
+  log.length = 0;
+}
+
+describe.each(['fail', 'skip', 'continue'] as const)('a run with the rule %s that missed its deadline', (onFailure) => {
+  beforeEach(async () => {
+    await offer(work);
+    await run([slow('m'), quick('a', ['m']), quick('z', ['a'])], { deadlineMs: 5000, onFailure });
+  });
+
+  it('is repaired by one replay', async () => {
+    await replayRun();
+    expect(await finished()).toMatchObject({ status: 'completed' });
+    expect(log).toEqual(['m', 'a', 'z'].flatMap((key) => [`r.${key} starts`, `r.${key} ends`]));
+  });
+
+  it('is repaired by one skip', async () => {
+    await skip('r.m');
+    expect(await finished()).toMatchObject({ status: 'completed' });
+  });
+});
+
+it('finds the late task of a run behind more dependents than a batch', async () => {
+  const dependents = Array.from({ length: 150 }, (_, i) => quick(`a${i}`, ['z']));
+  await run([slow('z'), ...dependents], { deadlineMs: 5000 });
+  const { items } = await world.until(world.client.deadLetters.list());
+  expect(items.map(({ task }) => task)).toEqual(['r.z']);
+});
+
+it('finds the late task of a run above one that an operator has skipped', async () => {
+  const tasks = [slow('z'), quick('m', ['z']), quick('a', ['m'])];
+  await world.until(world.client.run({ id: 'r', deadlineMs: 5000, tasks }));
+  await skip('r.m');
+  expect(await outcome('r.a')).toMatchObject({ reason: 'dependency_failed' });
+});
+
+it('ends a blocked task at its own earlier deadline', async () => {
+  await run([slow('z'), quick('a', ['z'], { deadlineMs: 1000 })]);
+  expect(await outcome('r.a')).toMatchObject({ reason: 'deadline' });
+});
+
+it('replays a task that continued after an expired dependency only after the replay of that one', async () => {
+  const expires = { expirationMs: 1000, onFailure: 'continue' };
+  await run([slow('m', expires), quick('a', ['m'], expires)]);
+  await offer(work);
+  await replayRun();
+  await finished();
+  expect(log).toEqual(['r.m starts', 'r.m ends', 'r.a starts', 'r.a ends']);
+});
+
+describe('the dependents of a skipped workflow', () => {
+  const deploy = workflow('deploy', async (input, flow) => {
+    await flow.step('push', () => 1, { undo: () => delay(60_000).then(() => void log.push('undone')) });
+    if ((input as { fails: boolean }).fails) throw final('no');
+    await flow.sleep('soak', 600_000);
+  });
+
+  it.each([false, true])('start after its compensation (it has failed: %s)', async (fails) => {
+    await offer(work, deploy);
+    await run([{ key: 'w', capability: 'deploy', parameters: { fails } }, quick('x', ['w'])]);
+    await skip('r.w');
+    await world.until(world.client.submit('work', {}, { after: ['r.w'], key: 'added' }));
+    expect(await finished()).toMatchObject({ status: 'completed' });
+    expect(log[0]).toBe('undone');
+    expect(log).toHaveLength(5);
+  });
+});
+
+it.each([
+  ['failed', []],
+  ['running', [{ key: 'other', capability: 'unoffered' }]],
+])('repairs a %s run at the priority that it was given after the failure', async (_, others) => {
+  const flaky = capability('flaky').handle((_input, { attempt, priority }) => {
+    if (attempt === 1) throw final('no');
+    return priority;
+  });
+  await offer(
+    flaky,
+    capability('leaf').handle((_input, { priority }) => priority),
+  );
+  await run([{ key: 'a', capability: 'flaky' }, { key: 'b', capability: 'leaf', after: ['a'] }, ...others]);
+  await world.until(world.client.setPriority('r', 'P0'));
+  await replay('r.a');
+  expect([await outcome('r.a'), await outcome('r.b')]).toMatchObject([{ output: 'P0' }, { output: 'P0' }]);
+});
