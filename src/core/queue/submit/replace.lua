@@ -29,7 +29,8 @@ end
 
 -- -> if `id` has held the key before, the work that stands for it: the latest holder, or else itself | nil
 local function survivor_of(digest, id)
-  if string.find(redis.call('GET', KEY.holders(digest)) or '', entry_of(id), 1, true) then return latest(digest) or id end
+  local entries = redis.call('GET', KEY.holders(digest)) or ''
+  if string.find(entries, entry_of(id), 1, true) then return latest(digest) or id end
 end
 
 -- `is_holder`: false for a last holder, whose id may have been used again. -> the root of the mark | nil
