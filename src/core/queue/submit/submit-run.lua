@@ -347,7 +347,9 @@ while ARGV[i] do
     if mode ~= 'append' and redis.call('EXISTS', KEY.task(join(run, key))) == 1 then discard(id) end
     redis.call('HSET', KEY.task(join(run, key)), unpack(record, 1, size))
     redis.call('SET', KEY.body(join(run, key)), body)
-    policies.accepted(id, to_task({ unpack(record, 1, size) }))
+    local task = to_task({ unpack(record, 1, size) })
+    policies.accepted(id, task)
+    if task.start_by then redis.call('ZADD', KEY.expiring, task.start_by, id) end
     local workflow = mode == 'append' and has_undo_key(id) and string.match(body, '"parameters":{"%$undo":"([^"]+)"')
     if workflow and split(workflow) == run and states[select(2, split(workflow))] then
       redis.call('HSET', KEY.task(workflow), TASK.undo, key)
