@@ -38,7 +38,7 @@ export function loginFromFile(redis: Redis, file: string, onFailure: (error: unk
 
 async function tryPassword({ options }: Redis, password: string): Promise<void> {
   const once = { retryStrategy: () => null, sentinelRetryStrategy: () => null, enableReadyCheck: false };
-  const trial = new UntracedRedis({ ...options, ...once, password, lazyConnect: true });
+  const trial = new UntracedRedis({ ...options, ...once, password, lazyConnect: true, replyMapping: 'legacy' });
   // ioredis rejects with 'Connection is closed', and reports the cause as an event.
   let cause: unknown;
   trial.on('error', (error) => {

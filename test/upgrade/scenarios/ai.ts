@@ -175,7 +175,7 @@ export const ai: Scenario[] = [
       const large = scripted('large', () => hangs('large').then(() => '{"stars":4}'));
       const model = durable(flow).model([small, { model: large, complexity: 'high' }], { prices });
       const output = Output.object({ schema: z.object({ stars: z.number() }) });
-      return (await generateText6({ model, output, prompt: 'Rate it.' })).output;
+      return (await generateText6({ model: model as never, output, prompt: 'Rate it.' })).output;
     },
     arrange: untilKilledIn('large'),
     async check(s) {
