@@ -298,7 +298,9 @@ it('loads the result of each of many parallel tasks once', async () => {
   const reads = jest.spyOn(blobs(), 'get');
   await client.result(await client.submit('wide'));
   const results = new Set((await client.tasks({ capability: 'part' })).map((task) => task.result_blob!.blob));
-  expect(reads.mock.calls.filter(([key]) => results.has(key))).toHaveLength(names.length);
+  // A write looks for an earlier value, and finds none.
+  const found = reads.mock.calls.filter(([key], i) => results.has(key) && reads.mock.results[i]!.value !== undefined);
+  expect(found).toHaveLength(names.length);
 });
 
 it('prints the documented output of the example', async () => {
