@@ -39,7 +39,7 @@ it.each([
   ['redis+sentinel://:s3cret/a:1/main', /not of the form/],
   ['redis+sentinel://:s3cret/main', /number 1, that is not host:port/],
   ['redis+sentinel://:s3cret@a:1/main?db=x', /db that is not a number/],
-  ['redis+sentinel://:s3cret@a:1/main?tls=1', /a parameter other than db and sentinel_password/],
+  ['redis+sentinel://:s3cret@a:1/main?tls=1', /a parameter other than db, sentinel_password and password_file/],
   ['redis+sentinel://:s3cret%@a:1/main', /invalid percent-encoding/],
   ['redis+sentinels://:s3cret@a:1/main', /must begin with/],
   ['redis+sentinel://:s3cret@a:1/main', /without TLS/],
