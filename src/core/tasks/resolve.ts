@@ -116,7 +116,11 @@ function refusalOf(id: string, answer: Exclude<ResolveAnswer, { outcome: 'resolv
       return OutcomeFixed(id, 'one of its dependencies has not completed, so skip, complete or replay that task first');
     case 'stopping':
       return OutcomeFixed(id, 'its handler may still be running, so try again when that has returned');
+    case 'deduplicated':
+      return OutcomeFixed(id, `run '${answer.run}' holds the unique key of its run, so try again when that has ended`);
     case 'ended':
+      if (answer.state === 'dead' && answer.reason === 'tree_cancelled')
+        return OutcomeFixed(id, 'its tree or run was cancelled, so discard its dead letter, or replay it by id');
       if (answer.reason === 'replaced') return OutcomeFixed(id, 'newer work with the same unique key has replaced it');
       if (answer.reason === 'skipped') return OutcomeFixed(id, 'its branch has ended');
       if (answer.state === 'dead') return OutcomeFixed(id, 'its workflow has retried the step with another task');

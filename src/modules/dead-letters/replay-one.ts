@@ -154,7 +154,8 @@ async function redrive(
   if (isUnpinned && answer.outcome !== 'redriven')
     await repin(deps, { id: task, from: undefined, to: release, attempt });
   if (answer.outcome === 'changed') return answer.outcome;
-  if (answer.outcome === 'deduplicated') return deduplicated(await holderText(deps, letter, answer.id));
+  if (answer.outcome === 'deduplicated' && !answer.isRun)
+    return deduplicated(await holderText(deps, letter, answer.id));
   return resultOfRedrive(answer, task);
 }
 
@@ -184,7 +185,7 @@ export function resultOfRedrive(
 ): ReplayResult {
   if (answer.outcome === 'redriven') return { outcome: 'done', task };
   if (answer.outcome === 'retired') return refused('RETIRED', retiredText(task, answer.workflow), true);
-  if (answer.outcome === 'deduplicated') return deduplicated(`task '${answer.id}'`);
+  if (answer.outcome === 'deduplicated') return deduplicated(`${answer.isRun ? 'run' : 'task'} '${answer.id}'`);
   if (answer.outcome === 'order_full') return orderFull();
   if (answer.outcome === 'stopping')
     return refused('STOPPING', `its last handler may still be running; retry in ${GRACE_MS / 1000} seconds`);

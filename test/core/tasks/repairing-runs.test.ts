@@ -13,6 +13,7 @@ const work = capability('work').handle(async (input, { id, signal }) => {
   await delay((input as { ms?: number }).ms ?? 0);
   if (!signal.aborted) log.push(`${id} ends`);
 });
+const fails = capability('fails').handle(() => Promise.reject(final('no')));
 const slow = (key: string, more = {}) => ({ key, capability: 'work', parameters: { ms: 10_000 }, ...more });
 const quick = (key: string, after: string[], more = {}) => ({ key, capability: 'work', after, ...more });
 const finished = () => world.until(world.client.runOutcome('r'));
@@ -105,4 +106,79 @@ it.each([
   await world.until(world.client.setPriority('r', 'P0'));
   await replay('r.a');
   expect([await outcome('r.a'), await outcome('r.b')]).toMatchObject([{ output: 'P0' }, { output: 'P0' }]);
+});
+
+it.each([
+  [{ requiresApproval: true }, { error: { code: 'EXPIRED' } }],
+  [{ orderKey: 'k' }, { status: 'completed' }],
+])('begins the expiration of a continuing task with %j when all tasks above it have ended', async (wait, end) => {
+  await offer(work, fails);
+  const shared = 'orderKey' in wait ? wait : {};
+  const last = quick('z', ['m'], { onFailure: 'continue', expirationMs: 3000, ...wait });
+  const tasks = [{ key: 'd', capability: 'fails' }, slow('s', shared), quick('m', ['d', 's']), last];
+  await world.until(world.client.run({ id: 'r', tasks }));
+  await world.advance(9000);
+  expect(await world.client.task('r.z')).toMatchObject({ status: 'blocked' });
+  expect(await outcome('r.z')).toMatchObject(end);
+});
+
+describe('a dead task is not reopened', () => {
+  const tasks = [{ key: 'a', capability: 'fails' }, quick('b', ['a'])];
+  beforeEach(() => offer(work, fails));
+
+  it('while another run holds the key of its run', async () => {
+    const unique = { key: 'k' };
+    await run(tasks, { unique });
+    await run([{ key: 'a', capability: 'unoffered' }], { id: 'newer', unique });
+    await expect(skip('r.a')).rejects.toThrow("run 'newer' holds");
+    expect(JSON.stringify(await replayRun())).toContain("run 'newer' holds");
+    await world.until(world.client.cancelRun('newer'));
+    expect(await skip('r.a')).toBe(true);
+  });
+
+  it.each([
+    ['failed', tasks[0]!],
+    ['missed its deadline', slow('a', { deadlineMs: 1000 })],
+  ])('by a skip in a cancelled run, if it has %s', async (_, first) => {
+    await run([first, tasks[1]!, { key: 'other', capability: 'unoffered' }]);
+    await world.until(world.client.cancelRun('r'));
+    await expect(skip('r.a')).rejects.toThrow('its tree or run was cancelled');
+  });
+});
+
+it('replays a task at the priority that its run was given while it was running', async () => {
+  await offer(
+    capability('flaky').handle(async (_input, { attempt, priority }) => {
+      if (attempt > 1) return priority;
+      await delay(30_000);
+      throw final('no');
+    }),
+  );
+  await run([{ key: 'a', capability: 'flaky' }]);
+  await world.until(world.client.setPriority('r', 'P0'));
+  await finished();
+  await replayRun();
+  expect(await outcome('r.a')).toMatchObject({ output: 'P0' });
+});
+
+it('starts a run after the replayed compensation of one that was replaced earlier', async () => {
+  let isBroken = true;
+  const undo = async () => {
+    if (isBroken) throw final('no');
+    await delay(60_000);
+    log.push('undone');
+  };
+  const deploy = workflow('deploy', async (_input, flow) => {
+    await flow.step('push', () => 1, { undo });
+    await flow.sleep('soak', 600_000);
+  });
+  await offer(work, deploy);
+  const unique = { key: 'k', replace: true };
+  await run([{ key: 'w', capability: 'deploy' }], { id: 'first', unique });
+  await run([quick('a', [])], { id: 'second', unique });
+  isBroken = false;
+  await replay('first.w-undo-1');
+  await run([quick('a', [])], { unique });
+  await finished();
+  expect(log).toEqual(['undone', 'r.a starts', 'r.a ends']);
 });

@@ -73,7 +73,7 @@ function redriveAnswer([outcome, ...rest]: Reply[]): RedriveAnswer {
     case 'retired':
       return { outcome, workflow: rest[0] as string };
     case 'deduplicated':
-      return { outcome, id: rest[0] as string };
+      return { outcome, id: rest[0] as string, ...(rest[1] === 'run' && { isRun: true }) };
     case 'not_dead':
       return { outcome, state: rest[0] as string };
     default:

@@ -17,7 +17,7 @@
 --   {"retired", workflow}: that workflow has retried its step
 --   {"changed"}: a premise no longer holds
 --   {"fell"}: it ended because of a dependency, which must be redriven instead
---   {"deduplicated", id of the task or run that holds the unique key}
+--   {"deduplicated", id of the holder of the unique key[, "run" if that is a run]}
 --   {"order_full"}: its order key has too many unfinished tasks
 --   {"stopping"}: it is in its grace period
 --   {"not_dead", state}
@@ -26,6 +26,7 @@
 
 -- @include core/queue/task/prelude
 -- @include core/ports/archive/marks
+-- @include core/queue/task/class
 -- @include reopen
 
 local id, death, body, capability, agent, unique, span, needs_approval, premises = unpack(ARGV, 4, 12)
@@ -66,12 +67,9 @@ if holder and holder ~= id then
   local ends = redis.call('ZSCORE', KEY.windows, unique)
   if not ends or tonumber(ends) > now then return { 'deduplicated', holder } end
 end
-local run = split(id)
-local key_of_run = task.in_run and redis.call('HGET', KEY.run(run), RUN.unique)
-local holding_run = key_of_run and redis.call('HGET', KEY.uniques, key_of_run)
-if holding_run and holding_run ~= run then return { 'deduplicated', holding_run } end
 if task.order_key and not lazy.order.has_room(task.order_key, 1) then return { 'order_full' } end
-if lazy.grace.lasts(id, task) then return { 'stopping' } end
+local refusal = refusal_to_reopen(id, task)
+if refusal then return refusal end
 
 if not reopen_dead(id, task) then return { 'more' } end
 redis.call(
@@ -93,6 +91,7 @@ if tonumber(task.not_before) == NEVER then redis.call('HDEL', key, TASK.not_befo
 -- The task may retry waits that would have deadlocked, and has its single attempt again.
 redis.call('HDEL', KEY.once(id), '#circles', '#begun')
 if body ~= '' then redis.call('SET', KEY.body(id), body) end
+if task.replay_priority and task.replay_priority ~= task.priority then store_class(id, task, task.replay_priority) end
 if capability ~= '' then redis.call('HSET', key, TASK.capability, capability) end
 if agent == '-' then
   redis.call('HDEL', key, TASK.assigned_to)
@@ -118,8 +117,17 @@ if needs_approval == '1' then
   redis.call('SADD', KEY.open(id), '#approval')
 end
 -- A dependency that it has continued without may have been replayed too. A replayed workflow waits for its compensation.
-if task.in_run and not has_undo_key(id) and not redis.call('HGET', KEY.run(run), RUN.never_continues) then
+if task.in_run and not has_undo_key(id) and not redis.call('HGET', KEY.run((split(id))), RUN.never_continues) then
   redis.call('HSET', key, TASK.continues, 1)
+end
+-- Newer work also waits for the replayed compensation of replaced work.
+local mark = task.parent and has_undo_key(id) and mark_over(task.parent, task)
+if is_replacement(requester_of(mark)) then
+  local top = lazy.cancel_marks.top(mark)
+  local run = string.match(top, '^#run:(.+)$')
+  local digest = run and redis.call('HGET', KEY.run(run), RUN.unique)
+    or redis.call('HGET', KEY.task(top), TASK.replaces)
+  if digest then await_stop(digest, top, task.root or split(id)) end
 end
 local ready = {}
 -- A task that died while blocked (at its deadline, for example) resumes waiting for its dependencies or approval.

@@ -8,6 +8,15 @@ local function is_half_deleted(id, task)
   return task.in_run and redis.call('HGET', KEY.run((split(id))), RUN.half_deleted)
 end
 
+-- The conditions that a replay, a skip and a completion share. -> the reply if the dead task cannot be reopened | nil
+local function refusal_to_reopen(id, task)
+  local run = split(id)
+  local key_of_run = task.in_run and redis.call('HGET', KEY.run(run), RUN.unique)
+  local holder = key_of_run and redis.call('HGET', KEY.uniques, key_of_run)
+  if holder and holder ~= run then return { 'deduplicated', holder, 'run' } end
+  if lazy.grace.lasts(id, task) then return { 'stopping' } end
+end
+
 -- Reverts the changes that ending a task made to its record and its run, and exempts it from earlier cancellations.
 local function reopen(ended, in_run, deadline, root)
   local run = split(ended)

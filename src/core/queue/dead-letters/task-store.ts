@@ -43,7 +43,7 @@ export type RedriveAnswer =
   /** The task ended because of a dependency. Redrive the dependency instead, which revives this task. */
   | { readonly outcome: 'fell' }
   /** The task `id` holds the unique key. */
-  | { readonly outcome: 'deduplicated'; readonly id: string }
+  | { readonly outcome: 'deduplicated'; readonly id: string; readonly isRun?: true }
   /** The order key has too many unfinished tasks. */
   | { readonly outcome: 'order_full' }
   /** The task is in its grace period: it keeps slots, locks or its order key for a handler that may still be running. */

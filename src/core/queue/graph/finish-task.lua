@@ -240,13 +240,12 @@ local function release_dependents(parents, budget, ready, ended)
             elseif count == 1 and redis.call('SISMEMBER', open, '#outcome') == 1 then
               blocked[child], open_count[child] = nil, nil
               lazy.fixed_outcome.apply_stored(child, task, parents, ended)
-            else
-              -- order.lua also changes the open waits of a task, so its count cannot be cached.
-              if not task.order_key then
-                blocked[child], open_count[child] = task, count
-              end
+            elseif task.approval or task.order_key then
+              -- This call and order.lua also change the open waits of the task, so its count cannot be cached.
+              lazy.begin_expiration_if_free(child)
               if task.approval then ask_if_last(child, task.approval, now) end
-              if task.approval or task.order_key then lazy.begin_expiration_if_free(child) end
+            else
+              blocked[child], open_count[child] = task, count
             end
           end
         elseif parent_reason == 'skipped' and (waits or ended_by_dependency(task.state, task.reason)) then

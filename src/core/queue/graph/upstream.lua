@@ -40,11 +40,12 @@ local function find_unfinished(id, task)
   end
 end
 
--- Makes the task wait for one unfinished ancestor, after which it is checked again. -> whether it waits
-return function(id, task)
+-- Makes the task wait for one unfinished ancestor, after which it is checked again. `is_early`: it has other waits,
+-- and is checked again after those too. -> whether it waits
+return function(id, task, is_early)
   local key = find_unfinished(id, task)
   if not key then
-    redis.call('HDEL', KEY.task(id), TASK.continues)
+    if not is_early then redis.call('HDEL', KEY.task(id), TASK.continues) end
     return false
   end
   local run, own_key = split(id)

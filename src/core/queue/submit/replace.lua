@@ -53,8 +53,7 @@ local function cancel(id, is_holder, digest, successor)
   else
     redis.call('HSET', KEY.task(id), TASK.replaced_by, successor)
   end
-  redis.call('HSET', KEY.replaced(digest), top, root)
-  redis.call('HSET', KEY.replacing, digest, redis.call('HGET', KEY.replacing, digest) or '')
+  await_stop(digest, top, root)
   return root
 end
 

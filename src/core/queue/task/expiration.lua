@@ -36,12 +36,17 @@ local function begin_expiration(id, task, since)
   lazy.expire_at(id, task, math.max(tonumber(since), tonumber(task.not_before) or 0) + ms)
 end
 
--- For a task of a run that also waits for an approval or its order key.
+-- For a task of a run that also waits for an approval or its order key. It may add a wait for an ancestor.
 local function begin_expiration_if_free(id)
   local open = KEY.open(id)
   if redis.call('SCARD', open) > 2 then return end
   for _, wait in ipairs(redis.call('SMEMBERS', open)) do
     if wait ~= '#approval' and wait ~= '#order' then return end
   end
-  begin_expiration(id, read_task(id), now)
+  local task = read_task(id)
+  if task.continues then
+    local has_expiration = task.expiration or redis.call('HEXISTS', KEY.expirations, task.capability) == 1
+    if not has_expiration or lazy.upstream(id, task, true) then return end
+  end
+  begin_expiration(id, task, now)
 end

@@ -296,6 +296,7 @@ export const queueFields = {
   replaces: text('rpk', 'digest of the unique key with `replace` of the task or its run'),
   replaceable: flag('rpa', '1: newer work may replace it or a task above it, and then waits for its handler'),
   replaced_by: text('rpb', 'the task that has replaced it'),
+  replay_priority: text('rpp', 'the class that its run was given while it was running, for a replay'),
   undo: text('und', 'for a workflow: the key of its latest compensation task'),
   body_tail: number('bt', 'for a debounced task: bytes of its body after the parameters'),
   merged: number(

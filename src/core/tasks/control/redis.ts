@@ -58,6 +58,7 @@ export function redisControl({ execute, batched }: TaskConnection): TaskControlS
 function resolveAnswer([name, ...rest]: Reply[]): ResolveAnswer {
   const outcome = name as ResolveAnswer['outcome'];
   if (outcome === 'ended') return { outcome, state: rest[0] as string, reason: rest[1] as string };
+  if (outcome === 'deduplicated') return { outcome, run: rest[0] as string };
   if (outcome !== 'resolved') return { outcome };
   const [state, [root, mark], ...released] = rest as [string, [root?: string, mark?: string], ...Released];
   const marked = root === undefined ? undefined : { root, mark: markOf(mark!) };

@@ -11,6 +11,7 @@
 --   {"resolved", previous state, {root, mark} | {} if no mark was stored, {tasks that are now ready},
 --     {tasks that ended}, 1 if more dependents must be released | 0}
 --   {"ended", state, reason}
+--   {"deduplicated", the run that holds the unique key of its run, "run"}
 --   {"more"} | {"fell"} | {"stopping"} | {"unknown"} | {"archived", id}
 
 -- @include core/queue/task/prelude
@@ -37,7 +38,11 @@ local is_repeated = stored and stored.reason == outcome.reason and stored.output
 if is_repeated or stored and stored.reason == 'skipped' then return { 'ended', stored.state, stored.reason } end
 
 if state == 'dead' then
-  if lazy.grace.lasts(id, task) then return { 'stopping' } end
+  -- A replay of the task's id is the only way to resume cancelled work.
+  local canceller = canceller_of(id, task)
+  if canceller then return { 'ended', state, is_replacement(canceller) and 'replaced' or 'tree_cancelled' } end
+  local refusal = refusal_to_reopen(id, task)
+  if refusal then return refusal end
   if not reopen_dead(id, task) then return { 'more' } end
   store_waiting(id, 'blocked')
 end

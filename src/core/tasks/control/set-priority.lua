@@ -10,6 +10,7 @@
 --   {"unknown"}
 
 -- @include core/queue/task/prelude
+-- @include core/queue/task/class
 
 local id, class = unpack(ARGV, 4, 5)
 local key, task = KEY.task(id), read_task(id)
@@ -24,31 +25,22 @@ end
 if is_open(id) then return { 'unknown' } end
 local state, previous = task.state, task.priority
 -- A task that a replay or skip can reopen follows the priority of its run.
-local follows_run = can_reopen(state, task.reason) and redis.call('HGET', KEY.run((split(id))), RUN.priority) == class
+local is_of_run = redis.call('HGET', KEY.run((split(id))), RUN.priority) == class
+if state == 'running' and is_of_run then redis.call('HSET', key, TASK.replay_priority, class) end
+local follows_run = is_of_run and can_reopen(state, task.reason)
 if state == 'running' or is_final(state) and not follows_run then return { 'refused', state } end
+if task.replay_priority then redis.call('HDEL', key, TASK.replay_priority) end
 if class == previous then return { 'set', tonumber(previous), task.capability, {} } end
-
-local function store_class()
-  task.priority = class
-  redis.call('HSET', key, TASK.priority, class)
-  if task.locks then lazy.task_locks.change_class(id, task) end
-  task.submitted_priority = task.submitted_priority or previous
-  redis.call('HSET', key, TASK.submitted_priority, task.submitted_priority)
-  local body = redis.call('GET', KEY.body(id))
-  if body then
-    redis.call('SET', KEY.body(id), (string.gsub(body, PRIORITY_IN_BODY, '"priority":"P' .. class .. '"', 1)))
-  end
-end
 
 local ready = {}
 if state == 'ready' and task.withheld_by then
   redis.call('ZREM', KEY.ready(previous), id)
-  store_class()
+  store_class(id, task, class)
   lazy.gates.withhold(id, task, task.withheld_by)
 elseif state == 'ready' then
   redis.call('ZREM', KEY.ready(previous), id)
   if not task.listed_in then redis.call('HINCRBY', KEY.leftovers, task.capability, 1) end
-  store_class()
+  store_class(id, task, class)
   -- A task that becomes less urgent must let the tasks that wait at its limits go first.
   if not task.limit or lazy.limits.invite_again(id, task, tonumber(class) > tonumber(previous)) then
     place_ready(id, task, ready)
@@ -60,10 +52,10 @@ elseif state == 'limited' and task.limit then
   local waited_at = task.waits_at
   lazy.limits.stop_waiting(id, task)
   task = read_task(id)
-  store_class()
+  store_class(id, task, class)
   if lazy.limits.wait_again(id, task, waited_at) then place_ready(id, task, ready) end
 else
-  store_class()
+  store_class(id, task, class)
 end
 lazy.backlog.update(id)
 policies.admit(BUDGET, ready)

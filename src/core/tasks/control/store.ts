@@ -67,6 +67,7 @@ export type ResolveAnswer =
   /** It has another outcome, or will have. */
   | { readonly outcome: 'ended'; readonly state: string; readonly reason: string }
   /** As for a redrive. */
+  | { readonly outcome: 'deduplicated'; readonly run: string }
   | { readonly outcome: 'more' }
   | { readonly outcome: 'fell' | 'stopping' | 'unknown' };
 

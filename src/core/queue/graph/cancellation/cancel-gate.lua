@@ -35,11 +35,29 @@ local BY_DEADLINE = 'its deadline'
 -- Precedes the id of the successor in the mark of replaced work. Equals BY_REPLACEMENT in cancellation/rules.ts.
 local BY_REPLACEMENT = 'its replacement '
 
-local function is_replaced(id, task)
+local function requester_of(mark) return mark and string.match(mark, '^%d+ %d+ %S+ (.*)$') end
+local function is_replacement(requester) return requester and string.find(requester, '^' .. BY_REPLACEMENT) ~= nil end
+
+-- -> the mark that covers a task | false or nil
+local function mark_over(id, task)
   local root = task.root or split(id)
   local marks = marks_of(root)
-  local mark = marks and marks.covering(root, id)
-  return mark and string.find(mark, '^%d+ %d+ %S+ ' .. BY_REPLACEMENT) ~= nil
+  return marks and marks.covering(root, id)
+end
+
+local function is_replaced(id, task) return is_replacement(requester_of(mark_over(id, task))) end
+
+-- A deadline is a failure, which may be repaired. -> who has cancelled the tree or run of a task | false or nil
+local function canceller_of(id, task)
+  local requester = requester_of(mark_over(id, task))
+  if requester ~= BY_DEADLINE then return requester end
+  return requester_of(lazy.cancel_marks.of_run(task.root or split(id), id))
+end
+
+-- Adds a cancelled tree to those for which the tasks of `digest` wait (cancellation/replacement.ts).
+local function await_stop(digest, top, root)
+  redis.call('HSET', KEY.replaced(digest), top, root)
+  redis.call('HSET', KEY.replacing, digest, redis.call('HGET', KEY.replacing, digest) or '')
 end
 
 -- Cancels what a task has started. Call it in the script that ends the task, so that no descendant starts in between.

@@ -98,6 +98,12 @@ local function applies(mark, root, ids)
   return true
 end
 
+-- -> the mark of the task's run, if that applies to it | false
+local function of_run(root, id)
+  local mark = marks_at(root, id).run
+  return applies(mark, root, { id }) and mark
+end
+
 -- A task records its parent and at most 64 more ancestors. Their records supply the rest.
 local MAX_PATH, MAX_EXTENSIONS = 65, 16
 
@@ -169,6 +175,7 @@ return {
   request_sweep = request_sweep,
   along = along,
   covering = covering,
+  of_run = of_run,
   stops = stops,
   exempt = exempt,
   add = add,
