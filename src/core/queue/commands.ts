@@ -49,7 +49,7 @@ export class QueueCommands {
       tasks,
       emitter,
       trees: this.trees,
-      release: (ready) => this.release(ready),
+      release: (released) => this.dispatchReleased(released),
     });
   }
 

@@ -53,6 +53,7 @@ export async function resolveTask(instance: CoreInstance, id: string, request: R
     task.status === 'dead' && settleLetter(instance, task),
     ports.journal.flush(),
   ]);
+  if (answer.marked) await taskCommands.replacements.begin(id);
   return true;
 }
 

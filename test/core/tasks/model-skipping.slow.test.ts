@@ -100,6 +100,7 @@ async function workOff(tasks: readonly NewTask[], fates: ReadonlyMap<string, Fat
       const isOpen = ['blocked', 'ready', 'running'].includes(state) && !open.has('#outcome');
       if (fate === 'waives' && (hasDied || isOpen)) steps.push(waive);
     }
+    for (const id of Object.keys(await store.replacements())) steps.push(() => store.releaseSuccessors(id, [id]));
     for (const { state, task } of now.tasks.values()) if (state === 'running') expect(unmet(task, now)).toEqual([]);
     if (steps.length === 0) return now;
     await chance.one(steps)();

@@ -88,6 +88,58 @@ describe('the dependents of a skipped workflow', () => {
     expect(log[0]).toBe('undone');
     expect(log).toHaveLength(5);
   });
+
+  it('start after the compensation of its child workflow', async () => {
+    const parent = workflow('parent', (_input, flow) => flow.task('child', 'deploy', {}));
+    await offer(work, deploy, parent);
+    await run([{ key: 'w', capability: 'parent' }, quick('x', ['w'])]);
+    await skip('r.w');
+    await finished();
+    expect(log).toEqual(['undone', 'r.x starts', 'r.x ends']);
+  });
+
+  it.each([false, true])('wait like those that continue after a cancelled one (or a dead one: %s)', async (fails) => {
+    await offer(work, deploy);
+    await run([
+      { key: 'w', capability: 'deploy', parameters: { fails } },
+      quick('x', ['w'], { onFailure: 'continue' }),
+    ]);
+    if (!fails) await world.until(world.client.cancel('r.w'));
+    await finished();
+    expect(log).toEqual(['undone', 'r.x starts', 'r.x ends']);
+  });
+});
+
+describe('the dependents of a skipped task', () => {
+  const stubborn = capability('stubborn').handle(() => delay(25_000).then(() => void log.push('returns')));
+  const parent = capability('parent').handle((_input, context) => context.subtask('child', 'stubborn'));
+  beforeEach(() => offer(work, stubborn, parent));
+
+  it.each([
+    ['its handler', { capability: 'stubborn' }],
+    ['a handler that has missed its deadline', { capability: 'stubborn', deadlineMs: 1000 }],
+    ['the handler of its child', { capability: 'parent' }],
+  ])('start after %s has returned', async (_, first) => {
+    await run([{ key: 'a', ...first }, quick('x', ['a'])]);
+    await skip('r.a');
+    await world.advance(7000);
+    expect(log).toEqual(['returns', 'r.x starts', 'r.x ends']);
+  });
+
+  it('wait for its handler, also behind another skipped task', async () => {
+    await run([{ key: 'a', capability: 'stubborn' }, quick('m', ['a']), quick('x', ['m'])]);
+    await skip('r.m');
+    await skip('r.a');
+    expect(await finished()).toMatchObject({ status: 'completed' });
+    expect(log).toEqual(['returns', 'r.x starts', 'r.x ends']);
+  });
+
+  it('still follow its dependencies if it has died before them', async () => {
+    await run([{ key: 'a', capability: 'stubborn' }, quick('m', ['a'], { deadlineMs: 1000 }), quick('x', ['m'])]);
+    await skip('r.m');
+    expect(await finished()).toMatchObject({ status: 'completed' });
+    expect(log).toEqual(['returns', 'r.x starts', 'r.x ends']);
+  });
 });
 
 it.each([

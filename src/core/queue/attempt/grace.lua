@@ -20,21 +20,26 @@ local function is_stopping(id, order_key) return redis.call('ZSCORE', KEY.stoppi
 -- that the policy measures itself.
 -- @hook is_holding(id, task, until_over)
 
--- Call before end_task ends a running task. `is_replaced`: its replacement waits for its handler.
+local function is_exclusive(id, task) return task.replaceable or task.order_key or policies.is_holding(id, task, true) end
+
+-- Call before end_task ends a running task. `is_awaited`: other work may have to wait for its handler.
 -- -> whether it keeps anything until `finish`
-local function begin(id, task, is_replaced)
+local function begin(id, task, is_awaited)
   policies.grace(id, task, 'begun', GRACE_MS)
-  local is_awaited = is_replaced or task.replaceable or task.order_key
-  if not is_awaited and not policies.is_holding(id, task, true) then return false end
+  if not is_awaited and not is_exclusive(id, task) then return false end
   redis.call('ZADD', KEY.stopping, now + GRACE_MS, entry_of(id, task.order_key))
   if task.order_key then lazy.order.keep_turn(id, task.order_key) end
   return true
 end
 
+-- Whether its handler has not returned, and its grace period is not over.
+local function is_running(id, task)
+  return (tonumber(redis.call('ZSCORE', KEY.stopping, entry_of(id, task.order_key))) or 0) > now
+end
+
 -- Whether the task keeps anything for a handler that may still be running.
 local function lasts(id, task)
-  if (tonumber(redis.call('ZSCORE', KEY.stopping, entry_of(id, task.order_key))) or 0) > now then return true end
-  return policies.is_holding(id, task, false)
+  return is_running(id, task) and is_exclusive(id, task) or policies.is_holding(id, task, false)
 end
 
 -- -> the set of the tasks in their grace period, and of their runs
@@ -78,6 +83,7 @@ end
 return {
   is_stopping = is_stopping,
   begin = begin,
+  is_running = is_running,
   lasts = lasts,
   tasks_and_runs = tasks_and_runs,
   cut_short = cut_short,

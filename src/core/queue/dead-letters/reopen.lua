@@ -82,8 +82,9 @@ local function revive(parent, budget)
 end
 
 -- Reopens a dead task and settles its dead letter. The caller must then give it a state. `task`: the result of read_task.
+-- `keeps_grace`: its grace period continues, because the task will not run again.
 -- -> false: the task is still dead, and another call must revive more of its dependents
-local function reopen_dead(id, task)
+local function reopen_dead(id, task, keeps_grace)
   local run = split(id)
   local reviving = KEY.reviving(run)
   local budget = revive(id, BUDGET)
@@ -103,7 +104,7 @@ local function reopen_dead(id, task)
     if redis.call('EXISTS', KEY.dependents(id)) == 1 then redis.call('ZADD', KEY.releasing, now + ABANDONED_MS, id) end
     return false
   end
-  lazy.grace.finish(id, task.order_key)
+  if not keeps_grace then lazy.grace.finish(id, task.order_key) end
   reopen(id, task.in_run, task.deadline_at, task.root)
   redis.call('ZREM', KEY.burying, id)
   -- In the same script. Otherwise a caller killed now would leave a dead letter that could be redriven again.

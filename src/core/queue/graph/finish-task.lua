@@ -212,7 +212,7 @@ local function release_dependents(parents, budget, ready, ended)
       parent_state, parent_reason, mark = dependency.state or 'completed', dependency.reason, dependency.untrusted
     end
     local has_passed = is_passed(parent_state, parent_reason)
-    local undo = parent_reason and lazy.awaited_undo(id, parent_reason)
+    local is_stopping = parent_reason and lazy.is_still_stopping(id, parent_reason)
     mark = mark and lazy.untrusted.passed_on(id, mark)
     for _, entry in ipairs(dependents) do
       local rule, key = decode_edge(entry)
@@ -223,7 +223,7 @@ local function release_dependents(parents, budget, ready, ended)
         if has_passed or rule == 'c' and not lazy.is_too_late_to_continue(task, parent_state, parent_reason) then
           local open = KEY.open(child)
           local removed = redis.call('SREM', open, parent)
-          if not has_passed or undo and key ~= undo then
+          if not has_passed or is_stopping and not has_undo_key(child) then
             task.continues = true
             redis.call('HSET', KEY.task(child), TASK.continues, 1)
           end

@@ -291,7 +291,7 @@ local function add_dependencies(key, first, last)
     local has_passed = is_passed(state, reasons[dependency])
     if has_passed or (rule == 'c' and (state == 'dead' or state == 'cancelled')) then
       -- The dependency is already satisfied.
-      if not has_passed or awaited_undo(join(run, dependency), reasons[dependency]) then
+      if not has_passed or is_still_stopping(join(run, dependency), reasons[dependency]) then
         redis.call('HSET', KEY.task(join(run, key)), TASK.continues, 1)
       end
       if marks[dependency] then

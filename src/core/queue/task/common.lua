@@ -425,11 +425,10 @@ end
 -- Whether the dependents of a task may start under every rule.
 local function is_passed(state, reason) return state == 'completed' or reason == 'skipped_by_request' end
 
--- The key of the compensation task of a workflow that an operator has skipped or completed | false. Its dependents wait
--- for that task (graph/upstream.lua).
-local function awaited_undo(id, reason)
+-- Whether an operator has skipped or completed a task whose tree has not stopped yet (control/resolve.lua).
+local function is_still_stopping(id, reason)
   local is_resolved = reason == 'skipped_by_request' or reason == 'completed_by_request'
-  return is_resolved and redis.call('HGET', KEY.task(id), TASK.undo)
+  return is_resolved and redis.call('EXISTS', KEY.replaced(id)) == 1
 end
 
 -- Whether a finished task can be reopened.

@@ -60,15 +60,15 @@ export const taskKeys = {
   ),
   replacing: key(
     'waiters:#replacing',
-    'hash; digest of a unique key -> a replaced task that has not stopped, or empty; until its successors are released',
+    'hash; digest of a unique key, or id of a skipped task -> a task of its work that has not stopped, or empty; until its successors are released',
   ),
   replaced: key(
     (digest: string) => `waiters:#replaced:${digest}`,
-    'hash per unique key; task id or #run:<id> that was replaced -> its root; until the code of its tree has returned',
+    'hash per unique key or skipped task; task id or #run:<id> that was replaced or skipped -> its root; until the code of its tree has returned',
   ),
   successors: key(
     (digest: string) => `waiters:#successors:${digest}`,
-    'list per unique key; ids of the tasks that wait for the replaced work to stop; until then',
+    'list per unique key or skipped task; ids of the tasks that wait for its work to stop; until then',
   ),
   holders: key(
     (digest: string) => `waiters:#holders:${digest}`,

@@ -12,6 +12,9 @@ local function blockers(id, open, order_key)
       end
     elseif key == '#replaced' then
       local awaited = redis.call('HGET', KEY.replacing, redis.call('HGET', KEY.task(id), TASK.replaces) or '')
+      for _, entry in ipairs(awaited and {} or redis.call('LRANGE', KEY.after(id), 0, 99)) do
+        awaited = awaited or redis.call('HGET', KEY.replacing, join(split(id), (select(2, decode_edge(entry)))))
+      end
       found[#found + 1] = awaited ~= '' and awaited or key
     else
       found[#found + 1] = key == '#approval' and key or join(split(id), key)

@@ -2,6 +2,8 @@
 -- Skips or completes an unfinished or dead task for an operator. Its dependents then start, including those that have
 -- failed with it. A running handler is stopped and its descendants are cancelled, as in cancel.lua.
 --
+-- Invariant: no dependent starts before that tree has stopped, as replaced work must (cancellation/replacement.ts).
+--
 -- ARGV[4..]:
 --   id
 --   outcome: JSON, see fixed-outcome.lua
@@ -43,14 +45,13 @@ if state == 'dead' then
   if canceller then return { 'ended', state, is_replacement(canceller) and 'replaced' or 'tree_cancelled' } end
   local refusal = refusal_to_reopen(id, task)
   if refusal then return refusal end
-  if not reopen_dead(id, task) then return { 'more' } end
+  if not reopen_dead(id, task, lazy.grace.is_running(id, task)) then return { 'more' } end
   store_waiting(id, 'blocked')
 end
 record_decision(decision)
 
 local has_handler = state == 'running' or state ~= 'dead' and task.resident ~= nil
-local is_stopping = has_handler and lazy.grace.begin(id, task)
-local marked = { cancel_descendants(id, task, requester) }
+local is_stopping = has_handler and lazy.grace.begin(id, task, true)
 local ready, ended, parents = {}, {}, {}
 if state == 'blocked' or state == 'dead' then
   lazy.fixed_outcome.store(id, task, outcome)
@@ -58,6 +59,9 @@ if state == 'blocked' or state == 'dead' then
 else
   lazy.fixed_outcome.apply(id, outcome, parents, ended, is_stopping)
 end
+-- The sweep of a mark would also cancel a task that still waits for its dependencies.
+local marked = ended_as[id] and { cancel_descendants(id, task, requester) } or {}
+if marked[1] then await_stop(id, id, marked[1]) end
 if has_handler then notify(task.holder, '{"kind":"cancel","id":"' .. id .. '","reason":"' .. outcome.reason .. '"}') end
 local more, budget = release_dependents(parents, BUDGET, ready, ended)
 policies.admit(budget, ready)

@@ -3,7 +3,7 @@
 import { CLASSES } from '../../../base/bus/names.js';
 import { sum } from '../../../base/counts.js';
 import { joinGroups } from '../../../core/policies/backlog/groups.js';
-import type { Settlement } from '../../../core/queue/attempt/store.js';
+import type { SettleAnswer, Settlement } from '../../../core/queue/attempt/store.js';
 import type { PickKind } from '../../../core/queue/routing/pick-lists.js';
 import type { Openings } from '../../../core/queue/routing/store.js';
 import type { TaskCursor, TreePage, TreeQuery, TreeTask } from '../../../core/queue/task/lookup.js';
@@ -101,6 +101,13 @@ function routed(router: PartitionRouter<TaskStore>): Pick<TaskStore, Routed> {
   ]) as Pick<TaskStore, Routed>;
 }
 
+const joinReleased = (answers: readonly SettleAnswer[]): SettleAnswer => ({
+  outcome: 'settled',
+  ready: answers.flatMap(({ ready }) => ready),
+  ended: answers.flatMap(({ ended }) => ended),
+  more: answers.some(({ more }) => more),
+});
+
 export function joinTaskStores(stores: readonly TaskStore[], report?: Report): TaskStore {
   const router = new PartitionRouter(stores, report);
   /** From the last data-loss check: the partitions that must redispatch tasks, each with its cutoff time. */
@@ -162,10 +169,11 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
       });
       return found.filter((task) => task !== undefined);
     },
-    // Unique keys are in the first partition.
-    replacements: () => stores[0]!.replacements(),
-    replacedTrees: (digest) => stores[0]!.replacedTrees(digest),
-    releaseSuccessors: (...args) => stores[0]!.releaseSuccessors(...args),
+    // Unique keys are in the first partition, but a skipped task may be in any.
+    replacements: async () => Object.assign({}, ...(await router.available((store) => store.replacements()))),
+    replacedTrees: async (digest) => (await router.available((store) => store.replacedTrees(digest))).flat(),
+    releaseSuccessors: async (...args) =>
+      joinReleased(await router.available((store) => store.releaseSuccessors(...args))),
     postponeSweep: async (root) => void (await router.all((store) => store.postponeSweep(root))),
     dueSweeps: (limit) =>
       router.upTo(limit, async (store, some) =>
@@ -182,13 +190,7 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     async release(limit, assigns) {
       const answers = await router.available((store) => store.release(limit, assigns));
       const next = answers.flatMap(({ nextInMs }) => (nextInMs === undefined ? [] : [nextInMs]));
-      return {
-        outcome: 'settled',
-        ready: answers.flatMap(({ ready }) => ready),
-        ended: answers.flatMap(({ ended }) => ended),
-        more: answers.some(({ more }) => more),
-        ...(next.length === 0 ? {} : { nextInMs: Math.min(...next) }),
-      };
+      return { ...joinReleased(answers), ...(next.length === 0 ? {} : { nextInMs: Math.min(...next) }) };
     },
     async setOpenings(openings) {
       const known = await router.all((store, partition) =>

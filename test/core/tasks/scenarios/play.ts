@@ -10,6 +10,7 @@
 //   shelve a                    its agent has read its message, and has no slot for it
 //   redrive a 1                 redrives the task's first death
 //   resolve a skip|complete     as an operator
+//   stopped a                   the tree of a resolved task has stopped
 //   wait 5s                     fires timers, timeouts and deadlines
 //   approve|cancel a, lose ann, watch a, dispatch a, relay
 
@@ -78,6 +79,9 @@ export class Play {
         const outcome = RESOLUTIONS[rest[1] as keyof typeof RESOLUTIONS];
         return ignoring('resolved', (await this.#store.resolve({ id: idOf(rest[0]!), outcome, by: 'me' })).outcome);
       }
+      case 'stopped':
+        await this.#store.releaseSuccessors(idOf(words), [idOf(words)]);
+        return '';
       case 'lose':
         await this.#store.rescue(words, 2, 500);
         return '';

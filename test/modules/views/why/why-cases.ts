@@ -77,7 +77,7 @@ export const unfinished: readonly Case[] = [
       { status: 'blocked', waiting_for: ['#replaced'] },
       { replaced: { ...dependency('x1', 'cancelled'), agent: 'ann-1' } },
     ),
-    'Blocked for 50 s until the work that it replaces has stopped: task x1 is cancelled, but its handler on ann-1 has not returned. If that agent is gone, the wait ends within 30 s.',
+    'Blocked for 50 s until replaced or skipped work has stopped: task x1 is cancelled, but its handler on ann-1 has not returned. If that agent is gone, the wait ends within 30 s.',
   ],
   [
     'blocked_on_approval',

@@ -30,6 +30,14 @@
 
 local budget = BUDGET
 
+-- Whether other work waits for the handler of a task, or will do so if an operator skips the dead task.
+local function is_awaited(id, task, ends_as)
+  if ends_as == 'dead' and redis.call('EXISTS', KEY.dependents(id)) == 1 then return true end
+  local mark = mark_over(id, task)
+  if not mark then return false end
+  return is_replacement(requester_of(mark)) or redis.call('EXISTS', KEY.replaced(lazy.cancel_marks.top(mark))) == 1
+end
+
 local function cancel(given)
   local id, ends_as, reason, err, only, decision, fingerprint = unpack(given, 1, 7)
   local with_descendants, requester, backlog_states, seen = unpack(given, 8)
@@ -61,7 +69,7 @@ local function cancel(given)
   end
   record_decision(decision)
   local has_handler = state == 'running' or task.resident ~= nil
-  local is_stopping = has_handler and lazy.grace.begin(id, task, is_replaced(id, task))
+  local is_stopping = has_handler and lazy.grace.begin(id, task, is_awaited(id, task, ends_as))
   local marked = with_descendants == '1' and { cancel_descendants(id, task, requester) } or {}
   local ready, ended, parents = {}, {}, {}
   end_task(id, ends_as, reason, nil, err, parents, task, nil, is_stopping)

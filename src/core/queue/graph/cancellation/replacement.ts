@@ -1,4 +1,5 @@
 // Stops the work that a submission with `unique.replace` has marked (submit/replace.lua), and then releases its successors.
+// The dependents of a task that an operator has skipped or completed wait in the same way, under the id of that task.
 //
 // Replaced work has stopped once all its tasks have ended, their handlers have returned or their grace periods are over,
 // and its compensation has ended. The submitter makes the first check, and managers repeat it, so either may die.
@@ -9,10 +10,10 @@ import { inBatches } from '../../../../base/in-batches.js';
 import { splitTaskId } from '../../../../base/names.js';
 import type { Emitter } from '../../../emitter.js';
 import { isFinal } from '../../../tasks/contract.js';
+import type { SettleAnswer } from '../../attempt/store.js';
 import type { TreeTask } from '../../task/lookup.js';
 import { hasUndoKey } from '../../task/rules/of-workflow.js';
 import type { QueueStore } from '../../task/store.js';
-import type { ReadyTask } from '../../task/store-types.js';
 import { membersOf } from './members.js';
 import { runOfTop } from './rules.js';
 import type { ReplacedTree } from './store.js';
@@ -24,7 +25,7 @@ export interface ReplacementsDeps {
   readonly tasks: QueueStore;
   readonly emitter: Emitter;
   readonly trees: TreeCanceller;
-  readonly release: (ready: readonly ReadyTask[]) => void;
+  readonly release: (released: SettleAnswer) => Promise<void>;
 }
 
 export class Replacements {
@@ -61,7 +62,7 @@ export class Replacements {
     }
     for (let more = true; more;) {
       const answer = await tasks.releaseSuccessors(digest, stopped.splice(0), awaited);
-      release(answer.ready);
+      await release(answer);
       ({ more } = answer);
     }
   }

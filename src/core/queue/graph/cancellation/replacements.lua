@@ -1,10 +1,13 @@
 #!lua flags=allow-oom
--- Ends the wait for replaced work (submit/replace.lua).
+-- Ends the wait for replaced work (submit/replace.lua), or for a task that an operator has skipped or completed.
 --
--- ARGV[4..]: the digest of the unique key, a replaced task that has not stopped | '', then the tops that have stopped
--- Reply: {tasks that are now ready}, {}, 1 if more successors must be released | 0
+-- ARGV[4..]: the digest of the unique key or the id of that task, a task that has not stopped | '', then the tops that
+--   have stopped
+-- Reply: {tasks that are now ready}, {tasks that ended}, 1 if more tasks must be released | 0
 
 -- @include core/queue/task/prelude
+-- @lazy core/queue/waits/suspended
+-- @include core/queue/graph/finish-task
 
 local digest, awaited = unpack(ARGV, 4, 5)
 local replaced, successors = KEY.replaced(digest), KEY.successors(digest)
@@ -17,19 +20,25 @@ if redis.call('EXISTS', replaced) == 1 then
   return { {}, {}, 0 }
 end
 
-local ready = {}
+local ready, ended, parents = {}, {}, {}
 for _, id in ipairs(redis.call('LPOP', successors, BUDGET) or {}) do
   local task = redis.call('SREM', KEY.open(id), '#replaced') == 1 and read_task(id)
   if task and task.state == 'blocked' then
-    if redis.call('EXISTS', KEY.open(id)) == 0 then
+    local waits = redis.call('SCARD', KEY.open(id))
+    if waits == 0 then
       unblock(id, ready, task)
-    elseif task.approval then
-      ask_if_last(id, task.approval, now)
+    elseif waits == 1 and redis.call('SISMEMBER', KEY.open(id), '#outcome') == 1 then
+      lazy.fixed_outcome.apply_stored(id, task, parents, ended)
+    else
+      if task.continues then begin_expiration_if_free(id) end
+      if task.approval then ask_if_last(id, task.approval, now) end
     end
   end
 end
 local more = redis.call('EXISTS', successors)
 if more == 0 then redis.call('HDEL', KEY.replacing, digest) end
+if #parents > 0 then more = math.max(more, (release_dependents(parents, BUDGET, ready, ended))) end
+resume_waiters(ready)
 policies.flush()
 flush_notices()
-return { ready, {}, more }
+return { ready, ended, more }

@@ -29,7 +29,7 @@ export const APPROVAL = '#approval';
 export const HISTORY_APPROVAL = '#history:';
 /** Represents the earlier tasks of its order key in a blocked task's list of wait targets. */
 export const ORDER = '#order';
-/** Represents the work that a blocked task or its run has replaced, and that has not stopped. */
+/** Represents the replaced or skipped work that must stop before a blocked task starts. */
 export const REPLACED = '#replaced';
 /** Marks a blocked task that will end without running; see graph/fixed-outcome.lua. */
 export const FIXED_OUTCOME = '#outcome';

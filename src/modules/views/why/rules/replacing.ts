@@ -1,11 +1,11 @@
-// Explains a task that waits for the work that it, or its run, has replaced.
+// Explains a task that waits for the work that it, or its run, has replaced, or for a skipped dependency to stop.
 
 import { isFinal } from '../../../../core/tasks/contract.js';
 import { stateName } from '../../../../core/tasks/rules/state-names.js';
 import { durationSince, type Explained, msSince, type StoredTaskSnapshot } from './snapshot.js';
 
 export function explainReplacing({ task, replaced, managers, nowMs }: StoredTaskSnapshot): Explained {
-  const start = `Blocked for ${durationSince(task.submitted_at, nowMs)} until the work that it replaces has stopped`;
+  const start = `Blocked for ${durationSince(task.submitted_at, nowMs)} until replaced or skipped work has stopped`;
   const needsManager = managers === 0 ? '; no manager is running to release it afterwards' : '';
   return {
     reason: 'blocked_on_replaced',
