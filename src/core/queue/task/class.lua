@@ -6,7 +6,6 @@ local function store_class(id, task, class)
   local key, previous = KEY.task(id), task.priority
   task.priority = class
   redis.call('HSET', key, TASK.priority, class)
-  if task.locks then lazy.task_locks.change_class(id, task) end
   task.submitted_priority = task.submitted_priority or previous
   redis.call('HSET', key, TASK.submitted_priority, task.submitted_priority)
   local body = redis.call('GET', KEY.body(id))

@@ -32,15 +32,20 @@ if state == 'running' or is_final(state) and not follows_run then return { 'refu
 if task.replay_priority then redis.call('HDEL', key, TASK.replay_priority) end
 if class == previous then return { 'set', tonumber(previous), task.capability, {} } end
 
+local function change_class()
+  store_class(id, task, class)
+  if task.locks then lazy.task_locks.change_class(id, task) end
+end
+
 local ready = {}
 if state == 'ready' and task.withheld_by then
   redis.call('ZREM', KEY.ready(previous), id)
-  store_class(id, task, class)
+  change_class()
   lazy.gates.withhold(id, task, task.withheld_by)
 elseif state == 'ready' then
   redis.call('ZREM', KEY.ready(previous), id)
   if not task.listed_in then redis.call('HINCRBY', KEY.leftovers, task.capability, 1) end
-  store_class(id, task, class)
+  change_class()
   -- A task that becomes less urgent must let the tasks that wait at its limits go first.
   if not task.limit or lazy.limits.invite_again(id, task, tonumber(class) > tonumber(previous)) then
     place_ready(id, task, ready)
@@ -52,10 +57,10 @@ elseif state == 'limited' and task.limit then
   local waited_at = task.waits_at
   lazy.limits.stop_waiting(id, task)
   task = read_task(id)
-  store_class(id, task, class)
+  change_class()
   if lazy.limits.wait_again(id, task, waited_at) then place_ready(id, task, ready) end
 else
-  store_class(id, task, class)
+  change_class()
 end
 lazy.backlog.update(id)
 policies.admit(BUDGET, ready)
