@@ -3,11 +3,11 @@
 import { CLASSES } from '../../../base/bus/names.js';
 import { sum } from '../../../base/counts.js';
 import { joinGroups } from '../../../core/policies/backlog/groups.js';
-import type { SettleAnswer, Settlement } from '../../../core/queue/attempt/store.js';
+import type { Settlement } from '../../../core/queue/attempt/store.js';
 import type { PickKind } from '../../../core/queue/routing/pick-lists.js';
 import type { Openings } from '../../../core/queue/routing/store.js';
 import type { TaskCursor, TreePage, TreeQuery, TreeTask } from '../../../core/queue/task/lookup.js';
-import type { ReadyTask } from '../../../core/queue/task/store-types.js';
+import type { ReadyTask, SettleAnswer } from '../../../core/queue/task/store-types.js';
 import { isInPartitionOf } from '../../../core/queue/waits/rules/targets.js';
 import type { TaskStore } from '../../../core/stores.js';
 import type { Task } from '../../../core/tasks/contract.js';
