@@ -140,7 +140,10 @@ export class World {
       emitter.on((record) => this.#hear(record));
     };
     const random = this.#random ?? ports.random;
-    const instance = await Instance.open({ ...ports, observe, random }, config, name);
+    const instance = await Instance.open({ ...ports, observe, random }, config, name).catch(async (error) => {
+      await ports.close();
+      throw error;
+    });
     const client = new Client(instance, async () => {
       this.#clients.delete(client);
       await instance.close();

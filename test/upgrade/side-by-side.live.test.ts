@@ -2,6 +2,7 @@
 // needs that version's commit, and is skipped with a notice in a shallow clone.
 
 import { setTimeout as delay } from 'node:timers/promises';
+import { ingestQueue } from '../../src/base/bus/names.js';
 import type { RunSpec } from '../../src/core/tasks/contract.js';
 import type { Finding } from '../../src/interfaces/cli/commands/doctor/findings.js';
 import { audit } from '../../src/modules/views/audit/run.js';
@@ -50,6 +51,8 @@ async function doctor(): Promise<{ steps: string[]; versions: string }> {
 
 (from === undefined ? it.skip : it)(`a fleet of release ${LATEST} loses and repeats nothing`, async () => {
   const queues = await (await w.amqp()).createConfirmChannel();
+  // The world's own client is of this version.
+  await queues.deleteQueue(ingestQueue(w.prefix));
   const running = new Set([await w.spawnManager({ from }), await w.spawnAgent('ann', { from })]);
   let submitter: Spawned | undefined = await w.spawnClient({ from });
   running.add(submitter);

@@ -61,7 +61,8 @@ const statusOf = async (id: string) => (await w.client.instance.ports.tasks.find
 
 it('refuses new work below maxmemory, stores nothing of it, and recognizes what it has accepted', async () => {
   const { client } = w;
-  await fillTo(0.85);
+  // Loading the scripts takes about 3 MB.
+  await fillTo(0.78);
   const keyed = { idempotencyKey: 'once', budget: { usd: 1 }, ...later() };
   const first = await client.submit('echo', 1, keyed);
   const unique = { unique: { key: 'one' }, ...later() };

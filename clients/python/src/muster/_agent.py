@@ -81,7 +81,8 @@ def _process_id(pid: int) -> str:
 
 def _version_field() -> dict[str, str]:
     """Empty if the package runs from its source, without being installed."""
-    return {"muster_version": found.version for found in importlib.metadata.distributions(name="muster")}
+    installed = next(iter(importlib.metadata.distributions(name="muster")), None)
+    return {} if installed is None else {"muster_version": installed.version}
 
 
 def _setting(name: str) -> str:
