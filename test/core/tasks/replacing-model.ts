@@ -31,7 +31,7 @@ function processOf({ store, clock }: EmbeddedTasks, calls: number): Replacements
     findUndoable: async () => [],
     end: async (id, reason) => (await tasks.cancel(id, { state: 'cancelled', reason })).outcome === 'cancelled',
   });
-  return new Replacements({ tasks, emitter, trees, release: () => undefined });
+  return new Replacements({ tasks, emitter, trees, release: async () => undefined });
 }
 
 /** Throws if a task starts in a run other than the newest, or beside the code of an older run, or if work is left. */
