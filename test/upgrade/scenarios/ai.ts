@@ -189,8 +189,9 @@ export const ai: Scenario[] = [
     name: 'an AI answer in the cache',
     async workflow(flow, { effect }) {
       const oracle = scripted('oracle', () => effect('answer'));
-      return (await generateText6({ model: durable(flow).model(oracle, { cache: true, prices }), prompt: 'Why?' }))
-        .text;
+      return (
+        await generateText6({ model: durable(flow).model(oracle, { cache: true, prices }) as never, prompt: 'Why?' })
+      ).text;
     },
     async arrange(s) {
       await s.start('flow');
