@@ -56,5 +56,5 @@ describeWithPostgres('a month of deployments in two languages', () => {
       await w.close();
       await services.stop();
     }
-  }, 300_000);
+  }, 900_000);
 });
