@@ -111,6 +111,10 @@ it('a redriven task that a rewind returns to its state before death counts as ha
   expect((await simulate(planOf(375, { rewind: true }))).violations).toEqual([]);
 });
 
+it('a handler continues although a rewind has lost the record of its wait', async () => {
+  expect((await simulate(planOf(478_554, { rewind: true }))).violations).toEqual([]);
+});
+
 it('a stopping agent may decline an attempt whose end a rewind has lost', async () => {
   expect((await simulate(planOf(52, { rewind: true }))).violations).toEqual([]);
 });

@@ -14,11 +14,13 @@ const CONFIRM_MS = 500;
 export interface LostClaimsDeps {
   /** Whether a task is running here, or is about to start. */
   readonly isOurs: (id: string) => boolean;
+  /** Called at each check for those tasks. A store that has lost its latest writes may list one that waits here. */
+  readonly onListed?: (id: string) => void;
   /** Called before a task is handed back. Its assignment message may still arrive. */
   readonly onHandedBack: (id: string) => void;
 }
 
-export function lostClaims(instance: CoreInstance, { isOurs, onHandedBack }: LostClaimsDeps): Service {
+export function lostClaims(instance: CoreInstance, { isOurs, onListed, onHandedBack }: LostClaimsDeps): Service {
   const { ports, emitter, id: holder } = instance;
   const { tasks, clock } = ports;
   /** By task: when it was first found missing, on the monotonic clock. */
@@ -31,7 +33,9 @@ export function lostClaims(instance: CoreInstance, { isOurs, onHandedBack }: Los
     // With a margin, because timers may fire slightly early.
     const nextMs = hasReconnected ? CONFIRM_MS + 10 : CHECK_MS;
     hasReconnected = false;
-    const missing = (await tasks.held(holder)).filter((id) => !isOurs(id));
+    const listed = await tasks.held(holder);
+    for (const id of listed.filter(isOurs)) onListed?.(id);
+    const missing = listed.filter((id) => !isOurs(id));
     const now = clock.monotonic();
     suspects = new Map(missing.map((id) => [id, suspects.get(id) ?? now]));
     for (const [id, since] of suspects) {

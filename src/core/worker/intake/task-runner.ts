@@ -73,7 +73,12 @@ export class TaskRunner {
     this.#ackAfterMs = deps.ackAfterMs ?? ACK_AFTER_MS;
     const everyMs = Math.min(30_000, this.#ackAfterMs / 2);
     this.#services = [
-      lostClaims(instance, { isOurs: (id) => tasks.has(id), onHandedBack: (id) => verifier.doubt(id) }),
+      lostClaims(instance, {
+        isOurs: (id) => tasks.has(id),
+        // A handler that waits then stores its suspension again. Any other attempt ignores the call.
+        onListed: (id) => tasks.running(id)?.attempt?.recall(),
+        onHandedBack: (id) => verifier.doubt(id),
+      }),
       repeat('acks', async () => this.#settleOld(), { clock: ports.clock, emitter, everyMs, startsWithWait: true }),
     ];
   }
