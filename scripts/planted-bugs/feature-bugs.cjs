@@ -4,7 +4,7 @@ const TASK_STORE = 'core/tasks/embedded-store.slow.test.ts';
 module.exports = {
   'changed-priority-inheritance': {
     effect: 'A task whose priority was changed passes its former priority to the work that it starts',
-    file: 'src/core/tasks/control/set-priority.lua',
+    file: 'src/core/queue/task/class.lua',
     correct: '\'"priority":"P\' .. class .. \'"\'',
     faulty: '\'"priority":"P\' .. previous .. \'"\'',
     test: 'core/tasks/set-priority.slow.test.ts',

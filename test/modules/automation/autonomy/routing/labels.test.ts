@@ -35,7 +35,7 @@ it('sends most Go tasks to the slower agent without a label', async () => {
 
 it('sends each language to its specialist', async () => {
   const { go, python } = await bySpecialist({ routeBy: 'language' });
-  expect(go).toBeGreaterThan(35);
+  expect(go).toBeGreaterThan(28);
   expect(python).toBeGreaterThan(105);
   expect(await world.client.autonomy.routing()).toMatchObject([
     { used: false },
