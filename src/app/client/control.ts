@@ -1,5 +1,5 @@
 // Changes tasks that were already submitted: cancels, skips or completes them, or decides on their approvals.
-import { splitTaskId } from '../../base/names.js';
+
 import { type Priority, type PriorityInput, priorityInput, toPriority } from '../../base/priority.js';
 import { isTracing } from '../../base/telemetry/tracing.js';
 import { checkOptions } from '../../base/validation/options.js';
@@ -10,6 +10,7 @@ import type { Cancelled } from '../../core/queue/graph/cancellation/sweep.js';
 import { approveSpan } from '../../core/spans.js';
 import { requireDecider } from '../../core/tasks/approvals/deciders.js';
 import type { ApproveOptions, RefuseOptions, ResolveOptions, RunHandle, TaskHandle } from '../../core/tasks/client.js';
+import type { TaskMessage } from '../../core/tasks/contract.js';
 import { skipReason } from '../../core/tasks/contract.js';
 import { runIdOf, type Scope } from './scope.js';
 
@@ -79,9 +80,9 @@ export async function approveTask(scope: Scope, task: TaskHandle | string, optio
   const approve = (): Promise<boolean> =>
     scope.withTask(id, (found) => scope.sent(taskCommands.approvals.approve(found, answer)));
   if (!isTracing()) return approve();
-  const [stored, run] = await Promise.all([ports.tasks.find(id), ports.tasks.findRun(splitTaskId(id).run)]);
+  const [stored, body = '{}'] = await Promise.all([ports.tasks.find(id), ports.tasks.body(id)]);
   if (stored === undefined) return approve();
-  const about = { ...stored, workflowType: run?.labels.workflow_type };
+  const about = { ...stored, workflowType: (JSON.parse(body) as Partial<TaskMessage>).workflow_type };
   return approveSpan(about, scope.origin?.traceparent, approve);
 }
 

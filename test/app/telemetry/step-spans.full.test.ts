@@ -105,6 +105,7 @@ it('has one span for each step, agent call and approval, however often the workf
   ]);
   expect(named('task rate').tags).toMatchObject({ 'gen_ai.agent.id': 'calc', 'muster.task.id': id });
   expect(named('approval release').tags).toMatchObject({ 'muster.approval.outcome': 'approved' });
+  expect(spans.find(({ name }) => name.startsWith('approve'))!.tags.workflow_type).toBe(root.tags.workflow_type);
   expect(named('approval release').from).toBeLessThanOrEqual(suspendedAt);
   expect(named('approval release').to).toBeGreaterThanOrEqual(approvedAt);
 });

@@ -51,6 +51,7 @@ export const newTenant = z.strictObject({
     description:
       "The capabilities whose tasks its key reaches, or ['*'] for all. Default: it starts only exposed ones.",
   }),
+  may_leave: z.boolean().optional().meta({ description: 'Its key may export and erase the tenant.' }),
   expires_in_seconds: z
     .union([z.number().positive().max(1e10), z.literal('never')])
     .default(90 * 86_400)

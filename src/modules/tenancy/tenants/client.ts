@@ -162,14 +162,15 @@ export class Tenants {
   }
 
   /** undefined: a concurrent call has created it. */
-  async #createFirstKey({ name, role, only, expires_in_seconds: seconds }: z.output<typeof newTenant>, actor: string) {
+  async #createFirstKey(tenant: z.output<typeof newTenant>, actor: string) {
+    const { name, role, only, may_leave: mayLeave, expires_in_seconds: seconds } = tenant;
     const { apiKeys: store, journal, clock, names } = this.#instance.ports;
     const keys = new ApiKeys({ store, journal, clock, names, actor });
     const expiresInMs = seconds === 'never' ? undefined : seconds * 1000;
     const created = await keys.create({
       role,
       label: `tenant ${name}`,
-      scope: { tenants: [name], capabilities: only },
+      scope: { tenants: [name], capabilities: only, may_leave: mayLeave || undefined },
       expiresInMs,
     });
     const { id } = created.record;

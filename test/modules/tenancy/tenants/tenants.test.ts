@@ -18,6 +18,11 @@ it('of concurrent calls, one creates the tenant, and only its key is valid', asy
   expect([others, valid.map(({ id }) => key!.includes(id))]).toEqual([[], [true]]);
 });
 
+it.each([true, undefined])('the first key gets may_leave: %s', async (may_leave) => {
+  await w.client.tenants.create({ name: tenant, may_leave });
+  expect((await w.client.instance.ports.apiKeys.list()).map(({ scope }) => scope?.may_leave)).toEqual([may_leave]);
+});
+
 it.each([
   { name: 'a b' },
   { name: 'x'.repeat(57), concurrency: 1 },
