@@ -9,7 +9,14 @@ import { type CancelOptions, checkCancelOptions } from '../../core/queue/graph/c
 import type { Cancelled } from '../../core/queue/graph/cancellation/sweep.js';
 import { approveSpan } from '../../core/spans.js';
 import { requireDecider } from '../../core/tasks/approvals/deciders.js';
-import type { ApproveOptions, RefuseOptions, ResolveOptions, RunHandle, TaskHandle } from '../../core/tasks/client.js';
+import {
+  type ApproveOptions,
+  type RefuseOptions,
+  type ResolveOptions,
+  type RunHandle,
+  type TaskHandle,
+  workflowTypeOf,
+} from '../../core/tasks/client.js';
 import type { TaskMessage } from '../../core/tasks/contract.js';
 import { skipReason } from '../../core/tasks/contract.js';
 import { runIdOf, type Scope } from './scope.js';
@@ -82,7 +89,8 @@ export async function approveTask(scope: Scope, task: TaskHandle | string, optio
   if (!isTracing()) return approve();
   const [stored, body = '{}'] = await Promise.all([ports.tasks.find(id), ports.tasks.body(id)]);
   if (stored === undefined) return approve();
-  const about = { ...stored, workflowType: (JSON.parse(body) as Partial<TaskMessage>).workflow_type };
+  const { workflow_type: labelled } = JSON.parse(body) as Partial<TaskMessage>;
+  const about = { ...stored, workflowType: labelled ?? (await workflowTypeOf(scope.instance, stored)) };
   return approveSpan(about, scope.origin?.traceparent, approve);
 }
 

@@ -242,7 +242,11 @@ export const rootOptions = ({ budget, on_budget_spent, labels }: RootFields): Su
   labels,
 });
 
-async function workflowTypeOf(instance: CoreInstance, { capability, labels }: SingleTaskSpec) {
+/** undefined: no agent offers the capability as a workflow. */
+export async function workflowTypeOf(
+  instance: CoreInstance,
+  { capability, labels }: Pick<SingleTaskSpec, 'capability' | 'labels'>,
+) {
   const offers = (await instance.agents()).byCapability(capability).flatMap(({ capabilities }) => capabilities);
   const isWorkflow = offers.some(({ name, tags }) => name === capability && tags.includes(WORKFLOW_TAG));
   return isWorkflow ? (labels?.workflow_type ?? capability) : undefined;
