@@ -231,6 +231,9 @@ async function compareEnd(live: LiveTasks, embedded: EmbeddedTasks): Promise<str
   const expiring = [keys.kept(''), keys.busOnly('')];
   // A manager's sweep deletes the marks of a cancelled tree, and no manager runs here.
   const swept = [keys.sweeps, ...(await redis.zrange(keys.sweeps, 0, '-1')).map((root) => keys.cancelled(root))];
+  // Managers also end the waits for stopped work.
+  for (const name of await redis.hkeys(keys.replacing))
+    swept.push(keys.replacing, keys.replaced(name), keys.successors(name));
   const left = [];
   for (const key of (await live.storedKeys()).filter((each) => !swept.includes(each)))
     if (!expiring.some((start) => key.startsWith(start)) || (await redis.pttl(key)) < 0) left.push(key);
