@@ -34,6 +34,7 @@ import { Breakers } from './policies/breakers/breakers.js';
 import { limitsOf } from './policies/breakers/capability.js';
 import { watchGates } from './policies/breakers/gate-watch.js';
 import { POLICIES } from './policies/index.js';
+import { LabelsPolicy } from './policies/labels/policy.js';
 import type { LockKeeper } from './policies/locks/keeper.js';
 import { releaseOf } from './policies/releases/rules.js';
 import type { Modules } from './ports/modules.js';
@@ -112,7 +113,8 @@ export abstract class CoreInstance {
   readonly id: string;
   readonly ports: CorePorts;
   readonly modules: Modules;
-  readonly policies: Policies = POLICIES;
+  readonly policies: Policies;
+  readonly inputLabels: LabelsPolicy;
   readonly config: Config;
   readonly emitter: Emitter;
   readonly dispatcher: Dispatcher;
@@ -163,6 +165,8 @@ export abstract class CoreInstance {
     this.ports = ports;
     this.modules = modules;
     this.config = config;
+    this.inputLabels = new LabelsPolicy(agents, clock);
+    this.policies = [...POLICIES, this.inputLabels];
     this.emitter = createEmitter(id, clock);
     ports.observe(this.emitter);
     traceTaskEvents(this);

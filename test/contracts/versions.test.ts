@@ -92,6 +92,7 @@ const task = {
   ancestors: ['r'],
   detached_ancestor: 'p',
   labels: { customer: 'Acme' },
+  added_labels: ['customer'],
   budgeted: true,
   untrusted,
   submitted_by: 'planner',
@@ -122,6 +123,7 @@ const capability = {
   result: {},
   cost_estimate: '~1',
   workflow_versions: ['2', '1'],
+  label_fields: { repo: 'repo' },
   route_by: 'language',
   timeout_ms: 60_000,
   expiration_ms: 60_000,
@@ -249,7 +251,7 @@ it('every contract is classified', () => {
 function objectsIn(value: unknown): Record<string, unknown>[] {
   if (typeof value !== 'object' || value === null) return [];
   const inside = Object.entries(value).flatMap(([key, item]) =>
-    key === 'labels' || key === 'budget' ? [] : objectsIn(item),
+    ['labels', 'label_fields', 'budget'].includes(key) ? [] : objectsIn(item),
   );
   return Array.isArray(value) ? inside : [value as Record<string, unknown>, ...inside];
 }

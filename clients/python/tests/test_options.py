@@ -127,6 +127,7 @@ def test_the_options_of_a_capability(muster_world: World, document: Any, decorat
         retry=RETRY,
         breaker=Breaker(window=10, volume=2, percent=50, open_for=1, max_open_for=2, ignore=[KeyError]),
         limits=["model"],
+        label_fields=["value"],
         route_by="language",
         expiration=60,
         expose={"protocols": ["mcp"], "budget": {"usd": 1}, "reveal": ["tools"]},

@@ -290,6 +290,7 @@ export class RunningAgent {
     }
     this.#recordId = agent;
     this.#joinedAt = Date.parse(updated_at);
+    this.#instance.inputLabels.forget();
     this.#intake.joined();
     this.#instance.emitter.emit('agent.joined', { agent, instance, capabilities: [...this.#offers.keys()] });
   }

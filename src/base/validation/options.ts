@@ -24,7 +24,19 @@ export function checkOptions<T extends object>(
 }
 
 /** The filters that tell the work of one user or tenant from that of another. */
-const OWNER_FILTERS = ['tenant', 'owner', 'label', 'labels', 'root', 'run', 'parent', 'task', 'ticket', 'ids'];
+const OWNER_FILTERS = [
+  'tenant',
+  'owner',
+  'label',
+  'labels',
+  'source_id',
+  'root',
+  'run',
+  'parent',
+  'task',
+  'ticket',
+  'ids',
+];
 
 /** Throws INVALID_INPUT if such a filter is undefined, as the field of a visitor's session is: it would match everything. */
 export function checkFilter(of: string, filter: object): void {

@@ -20,6 +20,8 @@ export interface Policy {
   readonly name: string;
 
   // Accept
+  /** Reads what `prepare` needs, unless it has a recent copy. Must not reject. */
+  load?(): Promise<void> | undefined;
   /** Throws if a submission is invalid. */
   check?(request: SubmitRequest): void;
   /** How a tenant's task would reach something that all tenants share, or undefined if it does not. */

@@ -10,7 +10,7 @@ import { agentName, name, releaseName } from '../../base/names.js';
 import { breakerRecord } from '../policies/breakers/contract.js';
 import { exposure } from '../ports/exposure/contract.js';
 import { untrustedGuard } from '../queue/task/untrusted/contract.js';
-import { expirationMs, limitTexts } from '../tasks/contract.js';
+import { expirationMs, labelFields, limitTexts } from '../tasks/contract.js';
 
 /** The name of a label. */
 export const routeBy = z.string().min(1).max(64);
@@ -48,6 +48,9 @@ export const capabilityRecord = z.looseObject({
   limits: limitTexts.optional().meta({
     description:
       "The limits that every task of the capability counts towards, in addition to the task's own. `openai=1200` is a key with a weight.",
+  }),
+  label_fields: labelFields.optional().meta({
+    description: 'The input fields that become labels of its tasks, by label name: `{"customer": "customer.id"}`.',
   }),
   route_by: routeBy.optional().meta({
     description: 'A label of its tasks, such as `language`. Learned routing compares agents separately for each value.',

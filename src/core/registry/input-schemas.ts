@@ -4,12 +4,14 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { enforceable } from '../../base/json/enforceable-schema.js';
 import { KEYWORDS, mapSchema } from '../../base/json/schema-keywords.js';
 import { unknownName } from '../../base/validation/closest.js';
+import { checkLabelFields } from '../policies/labels/rules.js';
 import type { AgentCard } from './contract.js';
 
 const MAX_REPORTED = 10;
 
 /** Throws INVALID_INPUT. `card`: with expanded schemas. */
 export function requireEnforceable({ capabilities, validates_input }: AgentCard): void {
+  for (const { name, label_fields, parameters } of capabilities) checkLabelFields(name, label_fields, parameters);
   if (validates_input === true) return;
   for (const { name, parameters } of capabilities) {
     const problems = [...problemsOf(parameters)].slice(0, MAX_REPORTED);

@@ -66,6 +66,13 @@ for i = 11, #ARGV do
   redis.call('HSET', KEY.offers(capability), agent, encode_offer(digits(capacity), instance))
   declare_limits(capability, agent, limits)
 end
+for _, capability in ipairs(cjson.decode('{' .. card).capabilities) do
+  if capability.label_fields and next(capability.label_fields) then
+    redis.call('HSET', KEY.labelFields, capability.name, cjson.encode(capability.label_fields))
+  else
+    redis.call('HDEL', KEY.labelFields, capability.name)
+  end
+end
 for _, capability in ipairs(old and old.capabilities or {}) do
   -- The agent advertises its openings again once it takes tasks.
   redis.call('HDEL', KEY.openings(capability.name), agent)

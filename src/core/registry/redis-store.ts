@@ -13,6 +13,7 @@ import { withStoreErrors } from '../../base/redis/store-errors.js';
 import { type Cancel, type Clock, systemClock } from '../../base/time/clock.js';
 import type { CoreKeys } from '../catalog.js';
 import { writeTraits } from '../policies/releases/traits.js';
+import type { LabelFields } from '../tasks/contract.js';
 import { beat } from './beat.js';
 import { storedCard } from './card.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
@@ -79,6 +80,11 @@ export class RedisAgentStore implements AgentStore {
 
   async join(card: AgentCard, instance: string, kind: AgentRecord['kind'], leaseMs: number): Promise<AgentRecord> {
     return (await this.#join(card, instance, kind, leaseMs, ''))!;
+  }
+
+  async labelFields(): Promise<ReadonlyMap<string, LabelFields>> {
+    const stored = await withStoreErrors(() => this.#redis.hgetall(this.#keys.labelFields), 'labelFields');
+    return new Map(Object.entries(stored).map(([capability, json]) => [capability, JSON.parse(json)]));
   }
 
   joinIfFree(...[card, instance, leaseMs, state]: Parameters<AgentStore['joinIfFree']>) {

@@ -4,6 +4,7 @@ import type { NameRange } from '../../base/name-range.js';
 import type { PriorityClass } from '../../base/priority.js';
 import type { Cancel } from '../../base/time/clock.js';
 import type { UntrustedGuard } from '../queue/task/untrusted/contract.js';
+import type { LabelFields } from '../tasks/contract.js';
 import type { AgentCard, AgentRecord, CapabilityRecord } from './contract.js';
 
 export type RegistryChange =
@@ -51,6 +52,8 @@ export interface LeftGuard {
 export const KEEP_LEFT_MS = 900_000;
 
 export interface AgentStore {
+  /** By capability, as the latest agent to offer it has declared them. They outlast the agent. */
+  labelFields(): Promise<ReadonlyMap<string, LabelFields>>;
   /** Adds or updates an agent. A newer instance of the same agent replaces the older. Its lease starts now. */
   join(card: AgentCard, instance: string, kind: AgentRecord['kind'], leaseMs: number): Promise<AgentRecord>;
   /**

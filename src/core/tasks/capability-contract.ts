@@ -52,6 +52,11 @@ export interface CapabilityOptions<In extends z.ZodType, Out extends z.ZodType, 
   readonly limits?: readonly NamedLimit[];
   /** Lets the handler approve and refuse, and raise budgets. Default: false, since those decisions are for people. */
   readonly mayDecide?: boolean;
+  /**
+   * The input fields that become labels of its tasks: `['repo']`, or `{ customer: 'order.customer_id' }` to name the
+   * labels (docs/guides/task-trees.md).
+   */
+  readonly labelFields?: readonly string[] | Readonly<Record<string, string>>;
   /** A label of its tasks, such as 'language'. Learned routing compares agents separately for each value. */
   readonly routeBy?: string;
 }

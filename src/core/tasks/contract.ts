@@ -152,13 +152,35 @@ export const lockNames = z
       'The locks that the task needs. They are acquired together before dispatch, and a waiting task holds none of them.',
   });
 
-const labelText = z.string().max(256);
+export const MAX_LABEL_LENGTH = 256;
+const labelText = z.string().max(MAX_LABEL_LENGTH);
 export const labels = z.record(z.string().max(64), labelText);
 export type Labels = Readonly<Record<string, string>>;
 /** The maximum number of labels that one submission of a task adds. */
 export const MAX_LABELS = 32;
+const addableName = z
+  .string()
+  .min(1)
+  .max(64)
+  .refine((name) => name.isWellFormed() && !/^(muster[.:]|workflow_type$)/.test(name), {
+    error: 'this label name is reserved',
+  });
+const isFew = (given: object): boolean => Object.keys(given).length <= MAX_LABELS;
+const TOO_MANY = { error: `at most ${MAX_LABELS} labels are allowed` };
+export const addedByHandler = z
+  .record(
+    addableName,
+    labelText.overwrite((value) => value.toWellFormed()),
+  )
+  .refine(isFew, TOO_MANY);
+/** The path of an input field, such as 'customer.id', by the name of its label. */
+export const labelFields = z.record(addableName, z.string().min(1).max(200)).refine(isFew, TOO_MANY);
+export type LabelFields = Readonly<z.infer<typeof labelFields>>;
+const addedLabels = z.array(z.string().max(64)).optional().meta({
+  description: 'The names of the labels that come from an input or a handler. A descendant may give them other values.',
+});
 export const taskLabels = labels
-  .refine((given) => Object.keys(given).length <= MAX_LABELS, { error: `at most ${MAX_LABELS} labels are allowed` })
+  .refine(isFew, TOO_MANY)
   .meta({ description: 'Names and values by which tasks are listed. The descendants of the task inherit them.' });
 
 export const tenant = limitKey.optional().meta({
@@ -354,6 +376,7 @@ export const taskMessage = z.looseObject({
     description: 'The nearest detached task above this task. A cancellation from above it does not reach this task.',
   }),
   labels: labels.optional().meta({ description: 'The labels of the task, including inherited ones.' }),
+  added_labels: addedLabels,
   budgeted: z.boolean().optional().meta({ description: 'True if the root of the task has a budget.' }),
   replaceable: z
     .literal(true)
@@ -490,6 +513,7 @@ export const task = z.strictObject({
   path: taskPath,
   source_id: sourceId.optional(),
   labels: labels.optional().meta({ description: 'The labels of the task, including inherited ones.' }),
+  added_labels: addedLabels,
   detached: z.boolean().optional().meta({ description: 'True if a cancellation from above stops at this task.' }),
   budgeted: z.boolean().optional().meta({ description: 'True if the root of the task has a budget.' }),
   untrusted: untrusted.optional(),
@@ -596,6 +620,7 @@ export const run = z.strictObject({
   failed: z.int(),
   /** The labels of the run. */
   labels: z.record(z.string(), z.string()),
+  added_labels: addedLabels,
   budgeted: z.boolean().optional().meta({ description: 'True if the run was submitted with a budget.' }),
   /** When it was stored. */
   submitted_at: z.string(),

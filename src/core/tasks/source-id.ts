@@ -28,6 +28,8 @@ export interface SourceQuery {
   readonly scope?: Scope | undefined;
   readonly tenant?: string | undefined;
   readonly states?: readonly Task['status'][];
+  /** Default: MAX_MATCHES. */
+  readonly limit?: number;
 }
 
 const MAX_MATCHES = 20;
@@ -39,9 +41,9 @@ export function sourceIdOfKey(key: string | undefined, origin: Pick<Origin, 'par
   return sourceId.safeParse(key).data;
 }
 
-/** At most MAX_MATCHES, newest first. */
+/** Newest first. */
 export async function findBySourceId(tasks: Tasks, wanted: string, query: SourceQuery = {}): Promise<SourceMatch[]> {
-  const { scope, tenant, states } = query;
+  const { scope, tenant, states, limit = MAX_MATCHES } = query;
   const found: SourceMatch[] = [];
   const add = async (match: SourceMatch): Promise<void> => {
     if ((tenant !== undefined && match.tenant !== tenant) || found.some(({ id }) => id === match.id)) return;
@@ -50,7 +52,7 @@ export async function findBySourceId(tasks: Tasks, wanted: string, query: Source
   for await (const task of eachTask(tasks, { sourceId: wanted, states, outline: true, limit: 1000 })) {
     // A stored delivery that has completed has passed its id on to its work.
     if (task.capability !== DELIVERY_CAPABILITY || task.status !== 'completed') await add(task);
-    if (found.length === MAX_MATCHES) return found;
+    if (found.length === limit) return found;
   }
   // Runs, merged submissions, the tasks of handlers and those of release 0.6.0 record no key, but it determines their id.
   const owners = states === undefined ? [undefined, ...(tenant === undefined ? (scope?.tenants ?? []) : [tenant])] : [];
@@ -60,6 +62,12 @@ export async function findBySourceId(tasks: Tasks, wanted: string, query: Source
     if (stored !== undefined) await add({ id: (await tasks.survivorOf(id)) ?? id, tenant: stored.tenant });
   }
   return found;
+}
+
+/** For filters: the ids of all tasks and runs with this source id. */
+export async function idsOfSource(tasks: Tasks, wanted: string, tenant: string | undefined): Promise<string[]> {
+  const found = await findBySourceId(tasks, wanted, { tenant, limit: Number.POSITIVE_INFINITY });
+  return found.map(({ id }) => id);
 }
 
 /** The id of the only work with this source id, if any has it. Rejects with ID_AMBIGUOUS. */

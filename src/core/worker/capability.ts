@@ -15,12 +15,13 @@ import { validate } from '../../base/validation/validate.js';
 import { toRecord } from '../policies/breakers/capability.js';
 import { type BreakerLimits, capabilityBreaker } from '../policies/breakers/contract.js';
 import { checkUnits } from '../policies/costs/units.js';
+import { checkLabelFields } from '../policies/labels/rules.js';
 import { limitText } from '../policies/limits/uses.js';
 import { exposure, exposureOption } from '../ports/exposure/contract.js';
 import { untrustedOption } from '../queue/task/untrusted/contract.js';
 import { type CapabilityRecord, routeBy } from '../registry/contract.js';
 import type { CapabilityContract, CapabilityOptions } from '../tasks/capability-contract.js';
-import { expirationMs, limitKeys } from '../tasks/contract.js';
+import { expirationMs, labelFields, limitKeys } from '../tasks/contract.js';
 import type { RunningFlow } from '../workflows/flow/running-flow.js';
 import type { Attempt } from './attempt/attempt.js';
 import type { Context } from './attempt/context.js';
@@ -42,6 +43,7 @@ export const CAPABILITY_OPTIONS: NamesOf<CapabilityOptions<z.ZodType, z.ZodType>
   untrusted: true,
   limits: true,
   mayDecide: true,
+  labelFields: true,
   routeBy: true,
 };
 
@@ -101,6 +103,7 @@ export function capability<
   validate(limitKeys.optional(), options.limits, `The limits of '${name}'`);
   validate(expirationMs.optional(), options.expirationMs, `The option 'expirationMs' of '${name}'`);
   validate(routeBy.optional(), options.routeBy, `The option 'routeBy' of '${name}'`);
+  labelFieldsOf(name, options);
   const expose = validate(exposureOption.optional(), options.expose, `The option 'expose' of '${name}'`);
   if (expose !== undefined && 'protocols' in expose) checkUnits(expose.budget ?? {});
   return {
@@ -111,6 +114,14 @@ export function capability<
       return offer(name, options, handler as Handler<unknown, unknown>);
     },
   };
+}
+
+function labelFieldsOf(name: string, { labelFields: given, input }: CapabilityOptions<z.ZodType, z.ZodType>) {
+  if (given === undefined) return undefined;
+  const named = Array.isArray(given) ? Object.fromEntries(given.map((path) => [path, path])) : given;
+  const fields = validate(labelFields, named, `The option 'labelFields' of '${name}'`);
+  checkLabelFields(name, fields, input && publishedSchema(input, 'input'));
+  return { label_fields: fields };
 }
 
 /** undefined: the input is not stored, as in a request, or in a call from the handler of another capability. */
@@ -145,6 +156,7 @@ function offer(
         ? { accepts_untrusted: true }
         : options.untrusted && { untrusted: options.untrusted }),
       ...(options.limits?.length ? { limits: options.limits.map(limitText) } : {}),
+      ...labelFieldsOf(name, options),
       ...(options.routeBy === undefined ? {} : { route_by: options.routeBy }),
       ...(options.expose === undefined ? {} : { expose: exposure.parse(options.expose) }),
     },

@@ -281,6 +281,10 @@ export class RequestContext implements Context {
     // Not recorded: a request is not stored, and its caller only waits for the reply.
   }
 
+  async addLabels(): Promise<void> {
+    // Like progress().
+  }
+
   async emit(): Promise<void> {
     // Like progress().
   }

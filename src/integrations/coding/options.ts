@@ -142,6 +142,7 @@ export const passedOn = {
   description: any,
   costEstimate: any,
   mayDecide: any,
+  labelFields: any,
   routeBy: any,
   expirationMs: any,
   tags: any,

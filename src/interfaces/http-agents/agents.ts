@@ -16,6 +16,7 @@ import { writeArtifact } from '../../core/data/artifacts/write.js';
 import type { BlobContent } from '../../core/data/blobs/contract.js';
 import type { Amounts } from '../../core/policies/budgets/contract.js';
 import { spenderOf } from '../../core/policies/costs/rules.js';
+import { addLabels } from '../../core/policies/labels/add.js';
 import type { Held } from '../../core/policies/locks/store.js';
 import type { HandoffTerms } from '../../core/ports/handoffs/contract.js';
 import { GRACE_MS } from '../../core/queue/attempt/grace.js';
@@ -208,6 +209,12 @@ export class HttpAgents {
     if (!(await ports.tasks.progress(task.id, token, fraction, note))) throw LeaseLost(task.id);
     await ports.agents.beat(holder, this.#leaseMs);
     emitter.emit('task.progressed', { task: task.id, capability: task.capability, fraction, note });
+  }
+
+  /** Rejects with INVALID_INPUT or LEASE_LOST. */
+  async addLabels(attempt: AttemptRef, labels: unknown): Promise<void> {
+    const { task, token } = await this.#held(attempt);
+    await addLabels(this.#instance.ports.tasks, { id: task.id, token }, labels);
   }
 
   /** Rejects with LEASE_LOST. */

@@ -3,11 +3,13 @@
 import { z } from 'zod';
 import { fromCursor, pageQuery, tenantFilter, toCursor } from '../../base/paging.js';
 import { page } from '../../base/validation/named-schemas.js';
+import { readLabels } from '../../core/queue/task/labels.js';
 import { inbox, pastDecision } from '../../modules/views/approvals/contract.js';
 import { readDecisions } from '../../modules/views/approvals/decisions.js';
 import { readInbox } from '../../modules/views/approvals/inbox.js';
 import { storeQuery } from './operation.js';
 import { listOf } from './scoping.js';
+import { aboutFilters } from './task-filters.js';
 
 const position = z.string().regex(/^\d{13} [\w./-]{1,160}$/);
 const journalId = z.string().regex(/^\d{1,19}-\d{1,19}$/);
@@ -38,11 +40,12 @@ export const listDecisions = storeQuery({
   summary: 'List approvals and refusals, newest first',
   description:
     'The decisions that the journal records, whether a person, a program or a rule made them. A page with `next` may be short or empty.',
-  input: z.strictObject({ tenant: tenantFilter, ...pageQuery }),
+  input: z.strictObject({ tenant: tenantFilter, ...aboutFilters, ...pageQuery }),
   output: page('DecisionPage', pastDecision),
   answer: 'A page of decisions.',
-  async run(stores, { tenant, limit, cursor }) {
-    const { items, next } = await readDecisions(stores, limit, fromCursor('decisions', journalId, cursor), tenant);
+  async run(stores, { tenant, label, source_id: sourceId, limit, cursor }) {
+    const about = { tenant, labels: readLabels(label), sourceId };
+    const { items, next } = await readDecisions(stores, limit, fromCursor('decisions', journalId, cursor), about);
     return { items, ...(next && { next: toCursor('decisions', next) }) };
   },
 });

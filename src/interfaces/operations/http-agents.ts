@@ -17,7 +17,7 @@ import { modelName } from '../../core/policies/costs/contract.js';
 import { MAX_AWAITED } from '../../core/policies/limits/store.js';
 import { lockMode, lockName } from '../../core/policies/locks/contract.js';
 import { untrusted } from '../../core/queue/task/untrusted/contract.js';
-import { skipReason } from '../../core/tasks/contract.js';
+import { addedByHandler, skipReason } from '../../core/tasks/contract.js';
 import { outcomeOptions, recentOutcome } from '../../core/worker/outcomes/contract.js';
 import { type AttemptRef, type HttpAgents, httpAgentsOf } from '../http-agents/agents.js';
 import { drainFor, WouldSuspend } from '../http-agents/budget.js';
@@ -42,6 +42,7 @@ const progress = takes(
   'Progress',
   fence.extend({ fraction: z.number().min(0).max(1), note: z.string().max(500).optional() }),
 );
+const labels = takes('AddedLabels', fence.extend({ labels: addedByHandler }));
 const warning = takes('Warning', fence.extend({ warning: z.string().min(1).max(2000) }));
 const outage = takes(
   'OutageReport',
@@ -344,6 +345,9 @@ export const operations = [
     'Report the progress of an attempt',
     progress,
     (agents, attempt, { fraction, note }) => agents.progress(attempt, fraction, note),
+  ),
+  report('labels', 'addLabels', 'Add labels to a task', labels, (agents, attempt, body) =>
+    agents.addLabels(attempt, body.labels),
   ),
   report('warn', 'reportWarning', 'Add a warning about its code to a task', warning, (agents, attempt, body) =>
     agents.warn(attempt, body.warning),

@@ -6,7 +6,7 @@ import { checkFilter, checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { CallerContext } from '../../core/context/caller-context.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
-import { listOptions, type TaskListOptions } from '../../core/tasks/views/list.js';
+import { type LabelFilter, labelFilter, listOptions, type TaskListOptions } from '../../core/tasks/views/list.js';
 import type { RepairReport } from '../../modules/backlog/contract.js';
 import type { replayed } from '../../modules/dead-letters/contract.js';
 import type { selection } from '../../modules/dead-letters/selection.js';
@@ -43,7 +43,10 @@ export interface BacklogOptions {
 }
 
 /** Selects dead letters. `since` and `until` are ISO 8601 times. */
-export type DeadLetterFilter = z.input<typeof selection>;
+export type DeadLetterFilter = Omit<z.input<typeof selection>, 'label'> & {
+  /** The labels that the work must have. null matches any value. */
+  readonly labels?: LabelFilter;
+};
 /** What a replay of dead letters has done. */
 export type DeadLetterReplay = z.output<typeof replayed>;
 
@@ -113,14 +116,19 @@ export class Backlog {
   }
 }
 
+function withTypedLabels<Filter extends { readonly labels?: LabelFilter | undefined }>({ labels, ...rest }: Filter) {
+  const typed = Object.entries(validate(labelFilter.optional(), labels, 'The labels') ?? {});
+  const label = typed.map(([name, value]) => (value === null ? name : `${name}=${value}`));
+  return { ...rest, ...(labels !== undefined && { label }) };
+}
+
 /** Keeps unknown fields, so that the operation rejects a misspelled filter. */
 function toSelection(filter: BacklogFilter): object {
   checkFilter('backlog', filter);
   validate(listOptions, filter, 'The filter');
-  const { states, labels, assignedTo, since, until, ...rest } = filter;
+  const { states, assignedTo, since, until, ...rest } = withTypedLabels(filter);
   return {
     state: states,
-    label: labels && Object.entries(labels).map(([name, value]) => (value === null ? name : `${name}=${value}`)),
     assigned_to: assignedTo,
     since: since?.toISOString(),
     until: until?.toISOString(),
@@ -142,7 +150,10 @@ export class DeadLetterQueue {
     filter: Omit<DeadLetterFilter, 'ids' | 'all'> & { limit?: number; cursor?: string } = {},
   ): Promise<Page<DeadLetter>> {
     checkFilter('deadLetters.list', filter);
-    const page = await call(this.#client, listDeadLetters, { ...filter, unreadable: filter.unreadable?.toString() });
+    const page = await call(this.#client, listDeadLetters, {
+      ...withTypedLabels(filter),
+      unreadable: filter.unreadable?.toString(),
+    });
     await this.#client.callerContext.readTasks(page.items.flatMap(({ task }) => task ?? []));
     return page;
   }
@@ -151,7 +162,12 @@ export class DeadLetterQueue {
   async replay(filter: DeadLetterFilter, options: DeadLetterReplayOptions = {}): Promise<DeadLetterReplay> {
     checkFilter('deadLetters.replay', filter);
     const { signal, ...rest } = options;
-    const report = await call(this.#client, replayDeadLetters, { ...rest, select: filter }, { signal });
+    const report = await call(
+      this.#client,
+      replayDeadLetters,
+      { ...rest, select: withTypedLabels(filter) },
+      { signal },
+    );
     return { ...report, refused: [...report.refused] };
   }
 
@@ -161,7 +177,7 @@ export class DeadLetterQueue {
     options: { reason: string; limit?: number },
   ): Promise<{ discarded: readonly string[]; coming: number }> {
     checkFilter('deadLetters.discard', filter);
-    return call(this.#client, discardDeadLetters, { ...options, select: filter });
+    return call(this.#client, discardDeadLetters, { ...options, select: withTypedLabels(filter) });
   }
 }
 

@@ -15,6 +15,14 @@ export const label = many(z.string().min(1).max(321)).meta({
   description: 'Only tasks with this label: `name=value`, or `name` for any value. If repeated, all must match.',
 });
 
+/** The filters of a list whose items belong to tasks. A page may then be short or empty. */
+export const aboutFilters = {
+  label,
+  source_id: sourceId.optional().meta({
+    description: 'Only the work that this message id or idempotency key has started, with its descendants.',
+  }),
+};
+
 /** The filters of the list and of repairs, besides `state` and `capability`. */
 export const taskFilters = {
   tenant: tenantFilter,

@@ -21,6 +21,7 @@ import { TaskNotFound } from '../../core/queue/task/errors.js';
 import { readLabels } from '../../core/queue/task/labels.js';
 import { findOrSurvivor } from '../../core/queue/task/merged.js';
 import type { TaskStore } from '../../core/stores.js';
+import { whichAreAbout } from '../../core/tasks/about.js';
 import { submitTask } from '../../core/tasks/client.js';
 import { parentTask, risk, singleTaskSpec, type TaskState, task, taskState } from '../../core/tasks/contract.js';
 import type { PageFilter } from '../../core/tasks/queries/store.js';
@@ -38,7 +39,7 @@ import { explain } from '../../modules/views/why/read.js';
 import type { Change } from './journaled.js';
 import { operation, storeQuery } from './operation.js';
 import { listOf, OF_DESCENDANTS, OF_TASK, workOf } from './scoping.js';
-import { label, listQuery, taskFilters } from './task-filters.js';
+import { aboutFilters, label, listQuery, taskFilters } from './task-filters.js';
 
 const storedTask = gives('Task', task);
 export const taskPage = page('TaskPage', storedTask);
@@ -485,12 +486,13 @@ export const listWaitingApprovals = storeQuery({
   scope: listOf('task'),
   summary: 'List tasks awaiting approval, longest waiting first',
   description: 'A task that also waits for other tasks is listed once they have finished.',
-  input: z.strictObject({ tenant: tenantFilter, ...pageQuery }),
+  input: z.strictObject({ tenant: tenantFilter, ...aboutFilters, ...pageQuery }),
   output: page('ApprovalPage', waitingApproval),
-  answer: 'A page of tasks.',
-  async run({ tasks }, { tenant, limit, cursor }) {
+  answer: 'A page of tasks. With a filter, a page with `next` may be short or empty.',
+  async run({ tasks }, { tenant, label, source_id: sourceId, limit, cursor }) {
     const { items, next } = await listApprovals(tasks, limit, fromCursor('approvals', approvalEntry, cursor), tenant);
-    return { items, ...(next && { next: toCursor('approvals', next) }) };
+    const wanted = await whichAreAbout(tasks, items, { tenant, labels: readLabels(label), sourceId });
+    return { items: wanted, ...(next && { next: toCursor('approvals', next) }) };
   },
 });
 

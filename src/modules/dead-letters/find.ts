@@ -9,12 +9,16 @@ import type { Emitter } from '../../core/emitter.js';
 import type { CorePorts } from '../../core/instance.js';
 import type { NewJournalEntry } from '../../core/journal/store.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
+import { below, labeled } from '../../core/queue/dead-letters/entries.js';
 import { type EditedBody, keyOf, type LetterRange } from '../../core/queue/dead-letters/store.js';
 import { MAX_EXAMINED } from '../../core/queue/deliver/read-message.js';
 import type { Outcomes } from '../../core/queue/waits/outcomes.js';
 import type { TaskStore } from '../../core/stores.js';
 import type { Reports } from '../../core/tasks/bus-only/reports.js';
 import type { TaskCommands } from '../../core/tasks/commands.js';
+import { hasLabels } from '../../core/tasks/queries/records.js';
+import { idsOfSource } from '../../core/tasks/source-id.js';
+import type { LabelFilter } from '../../core/tasks/views/list.js';
 import type { EventEnds } from './canary.js';
 import { containsText, type LetterFilter, matches, namesOf } from './rules/filter.js';
 import { nameOf, scanQueue } from './scan-queue.js';
@@ -72,20 +76,47 @@ export async function selectLetters(
  */
 export async function* pagesOf(
   { letters, tasks }: Pick<LetterDeps, 'letters' | 'tasks'>,
-  { text, ids, ...filter }: LetterFilter,
+  { text, ids, labels, sourceId, ...filter }: LetterFilter,
   order: LetterOrder = {},
 ): AsyncGenerator<readonly DeadLetter[]> {
   const { since, until, tenant, fingerprint, capability } = filter;
   const name = filter.task ?? filter.run;
-  const names = ids ?? (name === undefined ? order.names : [name]);
+  const sources = sourceId === undefined ? undefined : [sourceId, ...(await idsOfSource(tasks, sourceId, tenant))];
+  const narrowed = sources?.flatMap((id) => [id, below(id)]) ?? (filter.unreadable ? indexedLabel(labels) : undefined);
+  const names = ids ?? (name === undefined ? (order.names ?? narrowed) : [name]);
   const range = { oldestFirst: true, ...order, since, until, tenant, fingerprint, capability, names };
   const named = ids === undefined ? undefined : new Set(ids);
   const isNamed = (letter: DeadLetter): boolean =>
     named === undefined || namesOf(letter).some((name) => named.has(name));
   for await (const page of letters.all(range)) {
-    const some = page.filter((letter) => isNamed(letter) && matches(letter, filter));
+    let some = page.filter((letter) => isNamed(letter) && isFrom(letter, sources) && matches(letter, filter));
+    if (labels !== undefined) some = await withLabels(tasks, some, labels);
     yield text === undefined ? some : await withText(tasks, some, text);
   }
+}
+
+const isFrom = (letter: DeadLetter, sources: readonly string[] | undefined): boolean =>
+  sources === undefined ||
+  [
+    letter.task,
+    letter.run,
+    letter.root,
+    letter.message_id,
+    letter.published_as?.id,
+    ...(letter.position?.ancestors ?? []),
+  ].some((id) => id !== undefined && sources.includes(id));
+
+function indexedLabel(labels: LabelFilter = {}): string[] | undefined {
+  const [name, value] = Object.entries(labels).find(([, value]) => value !== null) ?? [];
+  return name === undefined ? undefined : [labeled(name, value!)];
+}
+
+/** Dead letters that were indexed before 0.8 do not record the labels of their tasks. */
+async function withLabels(tasks: TaskStore, some: readonly DeadLetter[], wanted: LabelFilter): Promise<DeadLetter[]> {
+  const own = await Promise.all(
+    some.map(async ({ labels, task }) => labels ?? (task === undefined ? undefined : (await tasks.find(task))?.labels)),
+  );
+  return some.filter((_, i) => hasLabels(own[i], wanted));
 }
 
 async function withText(tasks: TaskStore, some: readonly DeadLetter[], text: string): Promise<DeadLetter[]> {

@@ -4,11 +4,13 @@ import { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { name, runId, taskId } from '../../base/names.js';
 import { compact } from '../../base/objects.js';
-import { flag, tenantFilter } from '../../base/paging.js';
+import { flag, many, tenantFilter } from '../../base/paging.js';
 import { timestamp } from '../../base/time/timestamp.js';
 import { takes } from '../../base/validation/named-schemas.js';
 import { subscriptionName } from '../../core/messaging/subscriptions/contract.js';
 import { LETTER_REASONS } from '../../core/queue/dead-letters/contract.js';
+import { readLabels } from '../../core/queue/task/labels.js';
+import { sourceId } from '../../core/tasks/contract.js';
 import type { LetterFilter } from './rules/filter.js';
 
 /** '<task>:<death>'; for a message without a task, the id that the index gave it. */
@@ -34,6 +36,12 @@ const common = {
   until: timestamp.optional().meta({ description: 'Only dead letters from this time or earlier.' }),
   text: z.string().min(1).max(500).optional().meta({
     description: 'A case-insensitive substring of the error, the agent or the start of the body.',
+  }),
+  label: many(z.string().min(1).max(321)).meta({
+    description: 'Only work with this label: `name=value`, or `name` for any value. If repeated, all must match.',
+  }),
+  source_id: sourceId.optional().meta({
+    description: 'Only the work that this message id or idempotency key has started, with its descendants.',
   }),
   /** Only the dead letters of this task. */
   task: taskId.optional(),
@@ -72,9 +80,11 @@ export const selection = takes(
 type Given = z.output<typeof selection>;
 type Defined<T> = { [K in keyof T]: Exclude<T[K], undefined> };
 
-export function toFilter({ all: _, since, until, ...rest }: Given): LetterFilter {
+export function toFilter({ all: _, since, until, label, source_id, ...rest }: Given): LetterFilter {
   const given = {
     ...rest,
+    labels: label?.length ? readLabels(label) : undefined,
+    sourceId: source_id,
     since: since === undefined ? undefined : Date.parse(since),
     until: until === undefined ? undefined : Date.parse(until),
   };

@@ -43,6 +43,15 @@ _MAX_WAITING_PROCESSES = 16
 """For each capability, since every waiting handler keeps its process."""
 
 
+type LabelFields = Sequence[str] | Mapping[str, str]
+
+
+def _by_label(fields: LabelFields) -> dict[str, str]:
+    if isinstance(fields, Mapping):
+        return dict(fields)
+    return {path: path for path in ([fields] if isinstance(fields, str) else fields)}
+
+
 def _record(
     signature: Signature,
     description: str | None,
@@ -51,6 +60,7 @@ def _record(
     expose: Exposure | None,
     untrusted: Guard | None,
     limits: Sequence[str],
+    label_fields: LabelFields,
     route_by: str | None,
     expiration: Duration | None,
     breaker: Breaker | Literal[False] | None,
@@ -67,6 +77,7 @@ def _record(
         untrusted=None if untrusted == "allow" else untrusted,
         accepts_untrusted=untrusted == "allow" or None,
         limits=([limits] if isinstance(limits, str) else list(limits)) or None,
+        label_fields=_by_label(label_fields) or None,
         route_by=route_by,
         expiration_ms=None if expiration is None else seconds(expiration) * 1000,
         breaker=breaker and breaker.to_json(),
@@ -166,6 +177,7 @@ class Agent(Listeners):
         expose: Exposure | None = None,
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
+        label_fields: LabelFields = (),
         route_by: str | None = None,
         expiration: Duration | None = None,
         breaker: Breaker | Literal[False] | None = None,
@@ -183,6 +195,7 @@ class Agent(Listeners):
         expose: Exposure | None = None,
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
+        label_fields: LabelFields = (),
         route_by: str | None = None,
         expiration: Duration | None = None,
         breaker: Breaker | Literal[False] | None = None,
@@ -198,6 +211,7 @@ class Agent(Listeners):
         With `untrusted="ask"`, work from outside the fleet waits for a person's approval. With "refuse", it fails,
         and with "allow", it runs. By default, it waits once another handler or a model has read the outside text.
         Every task of the capability counts towards `limits`, such as `["openai"]`, in addition to its own.
+        `label_fields` are the input fields that become labels: `["repo"]`, or `{"customer": "order.customer_id"}`.
         `route_by` names a label, for each value of which learned routing compares the agents separately.
         `breaker` adjusts the circuit breakers of the capability, and False turns them off.
         """
@@ -213,7 +227,7 @@ class Agent(Listeners):
                 self._processes.add(signature.name, function)
                 invoke = self._processes.invoke
             record = _record(
-                signature, description, tags, retry, expose, untrusted, limits, route_by, expiration, breaker
+                signature, description, tags, retry, expose, untrusted, limits, label_fields, route_by, expiration, breaker
             )
             if timeout is not None:
                 record = {**record, "timeout_ms": seconds(timeout) * 1000}
@@ -237,6 +251,7 @@ class Agent(Listeners):
         expose: Exposure | None = None,
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
+        label_fields: LabelFields = (),
         route_by: str | None = None,
         expiration: Duration | None = None,
         breaker: Breaker | Literal[False] | None = None,
@@ -256,6 +271,7 @@ class Agent(Listeners):
         expose: Exposure | None = None,
         untrusted: Guard | None = None,
         limits: Sequence[str] = (),
+        label_fields: LabelFields = (),
         route_by: str | None = None,
         expiration: Duration | None = None,
         breaker: Breaker | Literal[False] | None = None,
@@ -284,7 +300,7 @@ class Agent(Listeners):
             workflow = Workflow(name or function.__name__, {version: function, **(previous or {})}, strict, renew_keys)
             tagged = [*tags, "workflow"]
             record = _record(
-                workflow.signature, description, tagged, retry, expose, untrusted, limits, route_by, expiration, breaker
+                workflow.signature, description, tagged, retry, expose, untrusted, limits, label_fields, route_by, expiration, breaker
             )
             record["workflow_versions"] = [version, *(previous or {})]
             self._offer(Offer(record, workflow.invoke))

@@ -52,7 +52,6 @@ class TaskInfo:
         self.token: int = attempt.token
         """A fencing token, which increases with every attempt."""
         self.priority: str = task["priority"]
-        self.labels: Mapping[str, str] = task.get("labels", {})
         self.tenant: str | None = task.get("tenant")
         """The tenant of the task or request. Whatever the handler submits, publishes or opens belongs to it too."""
         self.agent: str = attempt.session.agent_id
@@ -60,6 +59,11 @@ class TaskInfo:
         """The caller, if the handler is serving a request and not a task."""
         self.log: logging.Logger = _task_log
         """A logger at level INFO. The records of other loggers also go to the task's log."""
+
+    @property
+    def labels(self) -> Mapping[str, str]:
+        """The labels of the task, including inherited ones."""
+        return dict(self._attempt.task.get("labels", {}))
 
     @property
     def traceparent(self) -> str:
@@ -157,6 +161,11 @@ class Context(TaskInfo, Durable):
     async def progress(self, fraction: float, note: str | None = None) -> None:
         """Reports progress from 0 to 1."""
         await self._attempt.call("progress", present(fraction=fraction, note=note))
+
+    async def add_labels(self, labels: Mapping[str, str]) -> None:
+        """Adds labels to the task, and to the tasks that it submits afterwards. In a request, it has no effect."""
+        await self._attempt.call("labels", {"labels": dict(labels)})
+        self._attempt.task = {**self._attempt.task, "labels": {**self.labels, **labels}}
 
     async def emit(self, chunk: object) -> None:
         """Appends a value to the task's stream. It is buffered, and stored before the task ends."""
@@ -268,6 +277,7 @@ class SyncContext(TaskInfo, SyncDurable, Blocking[Context]):
         return client
 
     progress = blocking(Context.progress)
+    add_labels = blocking(Context.add_labels)
     mark_untrusted = blocking(Context.mark_untrusted)
     emit = blocking(Context.emit)
     extend = blocking(Context.extend)

@@ -80,7 +80,7 @@ class RequestAttempt(Attempt):
             return await super().call(verb, body, wait=wait, even_if_ended=even_if_ended)
         if verb == "once":
             return body if "output" in body else {"idempotency_key": f"{self.id}/{body['key']}"}
-        if verb not in ("progress", "output"):
+        if verb not in ("progress", "output", "labels"):
             self.require_task()
         return None
 

@@ -7,6 +7,7 @@ import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { discardUnfinished } from '../../../core/data/output/discard.js';
 import { byOrder } from '../../../core/data/output/segments.js';
 import { admitAttempt, markOfClaimed } from '../../../core/policies/before-handler.js';
+import { addLabelsOfInput } from '../../../core/policies/labels/add.js';
 import type { ClaimedTask } from '../../../core/queue/attempt/claimed.js';
 import { graceMsOf } from '../../../core/queue/attempt/grace.js';
 import type { AttemptEnd } from '../../../core/queue/attempt/rules/verdict.js';
@@ -123,7 +124,12 @@ export async function deliverable(
   const isResumed = stored?.suspensions !== undefined && !hasEverFailed(stored);
   try {
     const loaded = message.parameters_blob === undefined ? message : await withInputLoaded(values, grant.id, message);
-    const task = { ...toHttpTask({ ...claimed, message: loaded }), ...(isResumed && { is_resumed: true as const }) };
+    const fields = (await offeredBy(instance, agentOf(holder), message.capability))?.label_fields;
+    const labeled = fields && { ...loaded, ...(await addLabelsOfInput(ports.tasks, grant, fields, loaded)) };
+    const task = {
+      ...toHttpTask({ ...claimed, message: labeled ?? loaded }),
+      ...(isResumed && { is_resumed: true as const }),
+    };
     check?.(task.capability, task.parameters);
     return passages === undefined ? task : { ...task, passages };
   } catch (error) {

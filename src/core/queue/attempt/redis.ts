@@ -1,9 +1,11 @@
 // The Redis implementation of store.ts.
 
+import { hash } from 'node:crypto';
 import { batchedOn } from '../../../base/redis/in-process.js';
 import { type Argument, loadReader, loadScript, type Reply } from '../../../base/redis/script.js';
 import { type Building, type GrantReply, grant, type Released, readyTasks, releasedTasks } from '../task/answers.js';
 import { BATCH, type TaskConnection } from '../task/connection.js';
+import { indexNames } from '../task/run-indexes.js';
 import type { SettleAnswer } from '../task/store-types.js';
 import { markJson } from '../task/untrusted/rules.js';
 import { addSettlement } from './settlement.js';
@@ -15,6 +17,7 @@ const scripts = {
   settle: loadScript(FOLDER, 'settle'),
   resumeCached: loadScript(FOLDER, 'resume-cached'),
   progress: loadScript(FOLDER, 'progress'),
+  relabel: loadScript(FOLDER, 'relabel'),
   addToolError: loadScript(FOLDER, 'add-tool-error'),
   markUntrusted: loadScript('core/queue/task/untrusted', 'mark-untrusted'),
   resetFailureCount: loadScript(FOLDER, 'reset-failure-count'),
@@ -53,6 +56,16 @@ export function redisAttempts({ redis, execute }: TaskConnection) {
 
     async progress(id, token, fraction, note) {
       return (await execute(scripts.progress, [id, token, fraction, note ?? ''])) === 1;
+    },
+
+    async relabel(id, token, body, labeled, changed) {
+      const texts = [{ ...JSON.parse(body), ...labeled }, labeled.labels, labeled.added_labels, changed];
+      const args = [
+        hash('sha1', body),
+        ...texts.map((each) => JSON.stringify(each)),
+        indexNames(id, '', {}, [], changed),
+      ];
+      return (await execute(scripts.relabel, [id, token, ...args])) as 'stored' | 'stale' | 'changed';
     },
 
     async addToolError(id, token, line) {

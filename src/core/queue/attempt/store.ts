@@ -3,6 +3,7 @@
 import type { ErrorRecord } from '../../../base/errors/record.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import type { Task, TaskReason } from '../../tasks/contract.js';
+import type { LabelEntry, Labeled } from '../task/labels.js';
 import type { Grant, ReadyTask, SettleAnswer } from '../task/store-types.js';
 import type { Untrusted } from '../task/untrusted/contract.js';
 import type { Overdue } from '../timers/store.js';
@@ -184,6 +185,14 @@ export interface AttemptStore {
    * dependents get it when they are released. Returns false if the token is stale.
    */
   markUntrusted(id: string, token: number, mark: Untrusted): Promise<boolean>;
+  /** Replaces the labels of a running task, unless the token is stale or `body` is no longer its stored message. */
+  relabel(
+    id: string,
+    token: number,
+    body: string,
+    labeled: Labeled,
+    changed: readonly LabelEntry[],
+  ): Promise<'stored' | 'stale' | 'changed'>;
   /**
    * Resets the counts of failed and lost attempts, because this attempt got further than any before. A long workflow
    * may fail in many steps, each of which succeeds on retry. Returns false if the token is stale.

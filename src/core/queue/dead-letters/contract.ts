@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { errorRecord } from '../../../base/errors/schema.js';
 import { runId, taskId } from '../../../base/names.js';
 import { gives } from '../../../base/validation/named-schemas.js';
-import { pastAttempt, TASK_REASONS } from '../../tasks/contract.js';
+import { labels, pastAttempt, TASK_REASONS } from '../../tasks/contract.js';
 
 /** Why the task died or the message was dead-lettered. A closed set, because it is a metric label. */
 export const LETTER_REASONS = [
@@ -59,6 +59,7 @@ export const deadLetter = z.strictObject({
   root: runId.optional().meta({ description: 'The root of its tree, if a handler submitted the task.' }),
   position: treePosition.optional().meta({ description: 'Set if the task has a parent or a conversation.' }),
   tenant: z.string().optional().meta({ description: 'The tenant of its task.' }),
+  labels: labels.optional().meta({ description: 'The labels of its task, or of the refused task or run.' }),
   capability: z.string().meta({ description: "'unknown' if the message names none." }),
   /** The priority of its task. */
   priority: z.enum(['P0', 'P1', 'P2', 'P3']).optional(),

@@ -15,6 +15,9 @@ export const queueIndex = (queue: string): string => `queue:${queue}`;
 /** The name that finds the dead letters of the descendants of a task, or of the trees that begin in a run. */
 export const below = (id: string): string => `below ${id}`;
 
+/** The name that finds the refused messages with a label. Dead tasks are found through the indexes of tasks. */
+export const labeled = (name: string, value: string): string => `label ${JSON.stringify([name, value])}`;
+
 /** Equal to name_digest() in names.lua. */
 export const nameDigest = (name: string): string => hash('sha1', name).slice(0, 12);
 
@@ -35,7 +38,8 @@ export function entriesOf(letter: DeadLetter): object {
   const run = task === undefined ? undefined : splitTaskId(task).run;
   const ancestors = position?.ancestors ?? [];
   const above = [...ancestors, ...ancestors.slice(0, 1).map((top) => splitTaskId(top).run)];
-  const names = new Set([task, run, published_as?.id, message_id, ...above.map(below)]);
+  const labels = Object.entries((task === undefined && letter.labels) || {}).map((label) => labeled(...label));
+  const names = new Set([task, run, published_as?.id, message_id, ...above.map(below), ...labels]);
   const cause = causeOf(letter);
   return {
     // First, because load.lua reads it from the start of the string.

@@ -18,6 +18,7 @@ import type { CancellationStore } from '../graph/cancellation/store.js';
 import { oweForDeadLetter } from '../replies/owe.js';
 import type { ReplyStore } from '../replies/store.js';
 import type { DeadLetter } from './contract.js';
+import type { LabelsOfInput } from './labels.js';
 import { capabilityOf, examine, letterMessage, queueOf, readLetter } from './letter.js';
 import { deadLetterMalformed } from './message.js';
 import type { DeadLetterStore } from './store.js';
@@ -33,6 +34,7 @@ export interface LetterIndexerDeps {
   readonly letters: DeadLetterStore;
   readonly tasks: CancellationStore & ReplyStore;
   readonly taskCommands: QueueCommands;
+  readonly inputLabels: CoreInstance['inputLabels'];
   readonly clock: Clock;
   readonly names: Names;
   readonly prefix: string;
@@ -41,9 +43,9 @@ export interface LetterIndexerDeps {
   readonly emitter: Emitter;
 }
 
-export function letterIndexer({ ports, taskCommands, emitter, id, config }: CoreInstance): Service {
+export function letterIndexer({ ports, taskCommands, inputLabels, emitter, id, config }: CoreInstance): Service {
   const { MUSTER_PREFIX: prefix, MUSTER_MAX_PAYLOAD: maxPayload } = config;
-  return new LetterIndexer({ ...ports, taskCommands, emitter, prefix, maxPayload, instance: id });
+  return new LetterIndexer({ ...ports, taskCommands, inputLabels, emitter, prefix, maxPayload, instance: id });
 }
 
 export class LetterIndexer implements Service {
@@ -96,14 +98,16 @@ export class LetterIndexer implements Service {
   }
 
   async #index(batch: readonly Delivery[]): Promise<void> {
-    const { letters, emitter, prefix } = this.#deps;
+    const { letters, emitter, prefix, inputLabels } = this.#deps;
+    await inputLabels.load();
+    const ofInput: LabelsOfInput = (capability, input) => inputLabels.labelsOf(capability, input);
     const read: { delivery: Delivery; letter: DeadLetter }[] = [];
     for (const delivery of batch) {
       const queue = queueOf(prefix, delivery.message.routingKey);
       if (queue === undefined) {
         await this.#unrouted(delivery);
         this.#settled.add(delivery);
-      } else read.push({ delivery, letter: readLetter(delivery.message, queue) });
+      } else read.push({ delivery, letter: readLetter(delivery.message, queue, ofInput) });
     }
     for (const { delivery, letter } of read) {
       await this.#ensureQueue(delivery, letter);

@@ -20,8 +20,10 @@ import { limitKey, NAME_PATTERN, RUN_PATTERN, splitTaskId, TASK_ID_PATTERN } fro
 import { compact } from '../../../base/objects.js';
 import { PRIORITIES, toClass } from '../../../base/priority.js';
 import { subscriptionName } from '../../messaging/subscriptions/contract.js';
+import { labels } from '../../tasks/contract.js';
 import { type DecodedTask, decodeTask, MAX_EXAMINED, publishedAs } from '../deliver/read-message.js';
 import { type DeadLetter, LETTER_NAME_PATTERN, LETTER_REASONS, type LetterReason } from './contract.js';
+import { type LabelsOfInput, labelsOfRefused } from './labels.js';
 import { historyIn, innerErrorsOf } from './message.js';
 import { positionIn } from './position.js';
 import { type Failure, fingerprintText } from './rules/fingerprint.js';
@@ -65,7 +67,7 @@ export function digestOfBody(body: string | Buffer): string {
 }
 
 /** Parses a message from the dead-letter queue `queue`. */
-export function readLetter(received: IncomingMessage, queue: string): DeadLetter {
+export function readLetter(received: IncomingMessage, queue: string, ofInput: LabelsOfInput = () => []): DeadLetter {
   // Neither Muster nor RabbitMQ dead-letters under an event's key, so such a message must not be replayed as a task.
   const message = received.routingKey.startsWith(eventKey(''))
     ? { ...received, headers: { 'x-muster-source': 'event' } }
@@ -81,11 +83,13 @@ export function readLetter(received: IncomingMessage, queue: string): DeadLetter
   const died = Date.parse(textHeader(headers, 'x-muster-died-at') ?? '');
   // Any client can set this header. Later dates do not fit the four-digit year of ISO 8601.
   const brokerDied = Math.min(numberHeader(headers, 'x-first-death-time') ?? 0, Date.UTC(9999, 11, 31));
+  const capability = capabilityOf(key) ?? 'unknown';
   const optional = {
     run: of.task === undefined ? undefined : splitTaskId(of.task).run,
     root: of.task !== undefined || body.length <= MAX_EXAMINED ? rootIn(body) : undefined,
     position: of.task === undefined ? undefined : positionIn(of.task, body),
     tenant: of.task === undefined ? undefined : tenantIn(body),
+    labels: carriesWork(of) ? labelsOfRefused(plain, capability, ofInput) : of.task && labelsIn(body),
     priority: priority === undefined ? undefined : PRIORITIES[Number(priority) as 0 | 1 | 2 | 3],
     agent: textHeader(headers, 'x-muster-agent'),
     agent_version: textHeader(headers, 'x-muster-agent-version'),
@@ -100,7 +104,7 @@ export function readLetter(received: IncomingMessage, queue: string): DeadLetter
   return {
     ...(compact(optional) as object),
     ...of,
-    capability: capabilityOf(key) ?? 'unknown',
+    capability,
     fingerprint: fingerprintOf(of.reason, of.error),
     redriven_before: Math.max(0, of.death - 1),
     queue,
@@ -115,12 +119,12 @@ export function readLetter(received: IncomingMessage, queue: string): DeadLetter
 export const TASK_SOURCES: readonly (string | undefined)[] = ['task', 'rescue', 'unrouted', 'unknown'];
 
 /** The id and tenant of a message from `source`, if that carries tasks or runs. */
-export function publishedIn(
-  { source }: Pick<DeadLetter, 'source'>,
-  message: IncomingMessage,
-): DeadLetter['published_as'] {
-  return source === 'submit' || TASK_SOURCES.includes(source) ? publishedAs(message) : undefined;
+export function publishedIn(letter: Pick<DeadLetter, 'source'>, message: IncomingMessage): DeadLetter['published_as'] {
+  return carriesWork(letter) ? publishedAs(message) : undefined;
 }
+
+const carriesWork = ({ source }: Pick<DeadLetter, 'source'>): boolean =>
+  source === 'submit' || TASK_SOURCES.includes(source);
 
 const OF_SUBSCRIPTION = malformedKey('subscription');
 
@@ -251,6 +255,8 @@ function rootIn(body: Buffer): string | undefined {
   const root = fieldIn(body, 'root');
   return typeof root === 'string' && RUN_PATTERN.test(root) ? root : undefined;
 }
+
+const labelsIn = (body: Buffer): DeadLetter['labels'] => labels.safeParse(fieldIn(body, 'labels')).data;
 
 export const tenantIn = (body: Buffer): string | undefined => limitKey.safeParse(fieldIn(body, 'tenant')).data;
 

@@ -135,6 +135,12 @@ export function publishedAs(received: IncomingMessage): { readonly id: string; r
   return id === undefined ? undefined : { id, ...(tenant !== undefined && { tenant }) };
 }
 
+/** What can be read of the fields of a task or run, even if the message cannot be decoded. Never throws. */
+export function publishedFields(message: IncomingMessage): Readonly<Record<string, unknown>> {
+  const { data } = unwrappedOrSalvaged(message);
+  return isRecord(data) ? data : {};
+}
+
 function unwrappedOrSalvaged(message: IncomingMessage): ReturnType<typeof unwrapped> {
   const body = message.body.subarray(0, MAX_EXAMINED);
   try {

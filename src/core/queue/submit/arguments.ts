@@ -8,6 +8,7 @@ import { isRefusable } from '../graph/cancellation/rules.js';
 import type { Policies } from '../policy.js';
 import { rootOf } from '../task/answers.js';
 import { queueFields, queueRunFields } from '../task/keys.js';
+import { addedEntries, type LabelEntry } from '../task/labels.js';
 import { lineageFields, pathOf } from '../task/lineage.js';
 import { indexedLabels, indexNames } from '../task/run-indexes.js';
 import { markJson } from '../task/untrusted/rules.js';
@@ -116,7 +117,8 @@ function taskFields(task: NewTask, policies: Policies): (string | number)[] {
   if (lineage === undefined) return fields;
   const labels = lineage.labels && JSON.stringify(lineage.labels);
   const untrusted = lineage.untrusted && markJson(lineage.untrusted);
-  return fields.concat(hashArguments(queueFields, { ...lineageFields(lineage), labels, untrusted }));
+  const added_labels = lineage.added_labels && JSON.stringify(lineage.added_labels);
+  return fields.concat(hashArguments(queueFields, { ...lineageFields(lineage), labels, added_labels, untrusted }));
 }
 
 /** The hash fields shared by all tasks of one call. `own` is their run. */
@@ -134,6 +136,7 @@ export function runHead(run: NewRun, context: SubmitContext, part: RunPart): Arg
   const shared = contextFields(context, run.run);
   // A run with order keys is stored in one call (rules/order.ts).
   const ordered = part.last ? [...countByOrderKey(run.tasks)] : [];
+  const added = part.mode === 'more' ? [] : run.tasks.flatMap(({ lineage }) => addedEntries(lineage));
   return [
     run.run,
     part.mode,
@@ -143,23 +146,25 @@ export function runHead(run: NewRun, context: SubmitContext, part: RunPart): Arg
     context.owner,
     JSON.stringify(run.labels),
     run.assigns === true ? 1 : 0,
-    part.mode === 'more' ? '' : indexNames(run.run, context.root, run.tasks[0]?.lineage?.labels, run.tasks),
+    part.mode === 'more' ? '' : indexNames(run.run, context.root, run.tasks[0]?.lineage?.labels, run.tasks, added),
     part.mode === 'new' ? countSameTenant(run.tasks) : 0,
     lineageArgument(run.tasks?.[0], context),
     ordered.length === 0 ? '' : JSON.stringify(ordered),
     // A run that was admitted may use the memory above the watermark, but one run must not exceed maxmemory.
     context.watermark === undefined ? '' : part.mode === 'more' ? 100 : context.watermark,
     context.watermark === undefined || part.mode === 'more' ? '' : subjectsOf(run.tasks),
-    termsArgument(run),
+    termsArgument(run, run.tasks[0]?.lineage?.parent === undefined ? added : []),
     shared.length,
     ...shared,
   ];
 }
 
-function termsArgument({ name, priority, deadlineAt, unique, replaces, reply, isEarly }: NewRun): string {
+function termsArgument(run: NewRun, added: readonly LabelEntry[]): string {
+  const { name, priority, deadlineAt, unique, replaces, reply, isEarly } = run;
   const stored = { name, priority, deadline_at: deadlineAt, unique, replaces: replaces || undefined, reply };
   const fields = hashArguments(queueRunFields, stored).map(String);
-  return fields.length === 0 ? '' : jsonForLua({ fields, unique, replaces, is_early: isEarly });
+  if (fields.length === 0 && added.length === 0) return '';
+  return jsonForLua({ fields, unique, replaces, is_early: isEarly, added: added.length === 0 ? undefined : added });
 }
 
 /** The number of leading tasks with the same tenant. 0 if the first has none. */

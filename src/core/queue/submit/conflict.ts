@@ -4,6 +4,7 @@
 import { canonical } from '../../../base/json/digest.js';
 import type { RootTerms, Task, TaskMessage, TaskSpec } from '../../tasks/contract.js';
 import { IdempotencyConflict, SubmissionDiffers } from '../task/errors.js';
+import { statedLabels } from '../task/labels.js';
 import type { TaskLookup } from '../task/lookup.js';
 import { asSubmitted, differingFields } from './prepare.js';
 import { RELATIVE_TIMES } from './relative-times.js';
@@ -16,6 +17,8 @@ const BATCH_SIZE = 50;
 const MAX_NAMED = 5;
 /** Muster derives these fields from others, or from the caller. */
 const DERIVED: readonly string[] = ['workflow_type', 'submitted_by', 'event_source'];
+
+const stated = ({ labels, added_labels }: TaskMessage) => statedLabels(labels, added_labels) ?? {};
 
 export interface Difference {
   readonly field: string;
@@ -38,7 +41,7 @@ export async function taskDifferences(tasks: Tasks, again: NewTask, spec: TaskSp
   // The caller may have no right to read the tasks of another capability.
   if (stored.capability !== given.capability) return [{ field: 'capability', isCertain }];
   const fields = differingFields(asSubmitted(body, known), again, { ...spec, priority: given.priority });
-  if (canonical(stored.labels) !== canonical(given.labels)) fields.push('labels');
+  if (canonical(stated(stored)) !== canonical(stated(given))) fields.push('labels');
   if (stored.budgeted !== given.budgeted) fields.push('budget');
   if (dependenciesOf(known) !== canonical(again.dependencies.map(({ key, rule }) => `${key} ${rule}`).sort()))
     fields.push('after');

@@ -41,6 +41,10 @@ export async function submit<Answer, Result>(
     if (deps.bus.state === 'connecting' && deps.bus.reconnected !== undefined) await deps.bus.reconnected();
     checkAccepting(deps);
   }
+  for (const policy of deps.policies) {
+    const loading = policy.load?.();
+    if (loading !== undefined) await loading;
+  }
   const origin = await submission.admit(caller);
   let placed = await place(deps, submission.request, origin);
   if ((placed.origin.hops ?? 0) > 0 && submission.request.message !== 'restored') await checkDepth(deps, placed.origin);

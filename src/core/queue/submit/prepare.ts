@@ -91,7 +91,7 @@ function toNewTask(
   for (const policy of policies) policy.prepare?.(task, message, given);
   const body = stringify(message, `The task '${id}'`);
   task.body = body;
-  const lineage = lineageOf(spec);
+  const lineage = lineageOf(message);
   const bytes = oversize({ body, lineage }, limits);
   if (bytes !== undefined) throw (limits.tooLarge ?? PayloadTooLarge)(`Task '${id}'`, bytes, limits.maxPayload);
   const timeout = spec.constraints?.timeout;

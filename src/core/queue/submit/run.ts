@@ -6,10 +6,11 @@ import { digestOf } from '../../../base/json/digest.js';
 import { splitTaskId } from '../../../base/names.js';
 import { toClass } from '../../../base/priority.js';
 import { isoTime } from '../../../base/time/clock.js';
-import type { Run, RunSpec, TaskSpec } from '../../tasks/contract.js';
+import type { Labels, Run, RunSpec, TaskSpec } from '../../tasks/contract.js';
 import { OutOfTurn } from '../deliver/arrival-order.js';
 import { oweOutcomeOfRun } from '../replies/owe.js';
 import { DuplicateTask, SubmissionInProgress, TaskNotFound, UnknownDependency } from '../task/errors.js';
+import { statedLabels } from '../task/labels.js';
 import { checkLabels, inherit } from '../task/lineage.js';
 import type { Origin } from '../task/origin.js';
 import { undoneBy } from '../task/rules/of-workflow.js';
@@ -46,13 +47,20 @@ export interface RunArrival extends Pick<RunTerms, 'isEarly'> {
 
 type Answer = SubmitRunAnswer | { readonly outcome: 'too_many' };
 
-type JoinedRun = Partial<Run> & { readonly keys: ReadonlySet<string> };
+type JoinedRun = Partial<Omit<Run, 'labels'>> & {
+  readonly labels: Labels | undefined;
+  readonly keys: ReadonlySet<string>;
+};
 
 /** The run that tasks are added to, and its keys. New tasks inherit its labels, budget, priority and deadline. */
 export async function readJoined(tasks: QueueStore, run: string): Promise<JoinedRun> {
   const [ids, found] = await Promise.all([tasks.runTasks(run), tasks.findRun(run)]);
   if (ids.length === 0) throw TaskNotFound(run);
-  return { ...found, keys: new Set(ids.map((id) => splitTaskId(id).key)) };
+  return {
+    ...found,
+    labels: statedLabels(found?.labels, found?.added_labels),
+    keys: new Set(ids.map((id) => splitTaskId(id).key)),
+  };
 }
 
 export class RunSubmission implements Submission<Answer, SubmittedRun> {
@@ -100,7 +108,7 @@ export class RunSubmission implements Submission<Answer, SubmittedRun> {
       if (backup !== undefined && (await tasks.runTasks(run)).length === 0) await backup.recoverUnfinished(run);
       this.#joined = await readJoined(tasks, run);
       // A new run may repeat a label of its submitter, such as workflow_type. Only the run itself gets the new value.
-      checkLabels({ ...this.#joined.labels, ...origin.labels }, spec.labels);
+      checkLabels({ ...this.#joined.labels, ...statedLabels(origin.labels, origin.addedLabels) }, spec.labels);
     }
     const joined = this.#joined;
     const inherited = inherit(origin, { ...spec.labels, ...joined?.labels });

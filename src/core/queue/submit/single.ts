@@ -4,6 +4,7 @@ import { digestOf } from '../../../base/json/digest.js';
 import { isKnown, PartitionUnknown, partitionOf } from '../../../base/partitions.js';
 import type { SingleTaskSpec } from '../../tasks/contract.js';
 import { oweOutcome, oweStored } from '../replies/owe.js';
+import { statedLabels } from '../task/labels.js';
 import { checkLabels, inherit } from '../task/lineage.js';
 import type { Origin } from '../task/origin.js';
 import { conflictOf, taskDifferences } from './conflict.js';
@@ -49,7 +50,7 @@ export class SingleSubmission implements Submission<SubmitAnswer, Submitted> {
   async build({ id, origin, tasks: specs }: Placed): Promise<NewTask[]> {
     const { tasks } = this.#writer.deps;
     const { labels } = this.#spec;
-    checkLabels(origin.labels, labels);
+    checkLabels(statedLabels(origin.labels, origin.addedLabels), labels);
     let spec = specs[0]!;
     if (hasTenantKeys(spec)) spec = await withStoredKeysOfOne(tasks, id, spec);
     const submitted_by = submitterOf(origin);

@@ -20,6 +20,7 @@
 --     fields: for the record of a new run: field, value, field, value ...
 --     unique: the digest of its unique key
 --     replaces: true if it replaces the holder of that key
+--     added: [name, value] of the labels that were added to its tasks
 --     is_early: true if another caller must store the run
 --   shared: an argument count, then field, value, field, value ... for the record of every task
 -- Then records, as written by `chunkRun` in arguments.ts; '' where unset. A task:
@@ -51,6 +52,7 @@
 -- @include core/queue/task/run-indexes
 -- @include core/ports/archive/marks
 -- @lazy merges
+-- @lazy core/queue/task/run-labels
 -- @lazy replace
 -- @lazy core/queue/waits/suspended
 -- @lazy core/queue/task/untrusted/untrusted
@@ -234,6 +236,8 @@ elseif mode == 'append' then
       RUN.labels,
       not task.parent and task.labels or '{}'
     )
+    local added = not task.parent and redis.call('HGET', KEY.task(run), TASK.added_labels)
+    if added then redis.call('HSET', run_key, RUN.added_labels, added) end
     policies.run_changed(run, 'open', run)
     redis.call('HSET', KEY.task(run), TASK.in_run, 1)
     redis.call('RPUSH', members, '')
@@ -241,6 +245,7 @@ elseif mode == 'append' then
   redis.call('HINCRBY', run_key, RUN.total, total)
   mark_run_running(run)
 end
+if terms.added then lazy.run_labels(run, terms.added) end
 if indexes ~= '' then index_run(run, redis.call('ZSCORE', KEY.runs, run) or NOW, indexes) end
 
 -- Deletes a task that already exists although its run is new. This happens if Redis was emptied, the task was restored

@@ -303,11 +303,11 @@ local function is_open(id)
   return not is_alone(id, redis.call('HGET', KEY.task(id), TASK.digest))
 end
 
--- A run's workflow_type label, or ''. A label may contain a lone surrogate (a truncated emoji), which JSON.stringify
--- writes as \ud83d and cjson rejects, so surrogates are replaced.
-local function workflow_type(labels)
-  return labels and cjson.decode((string.gsub(labels, '\\ud[89a-f]%x%x', '\\ufffd'))).workflow_type or ''
-end
+-- A label may contain a lone surrogate (a truncated emoji), which JSON.stringify writes as \ud83d and cjson rejects, so
+-- surrogates are replaced.
+local function decode_labels(json) return cjson.decode((string.gsub(json, '\\ud[89a-f]%x%x', '\\ufffd'))) end
+
+local function workflow_type(labels) return labels and decode_labels(labels).workflow_type or '' end
 
 -- Marks a new or reopened run as running.
 local function mark_run_running(run)

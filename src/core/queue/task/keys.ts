@@ -181,6 +181,10 @@ export const taskKeys = {
     (tenant: string) => `label:#tenant:{${tenant}}`,
     'zset per tenant; run id -> ms submitted; runs that contain tasks of the tenant, until they are deleted',
   ),
+  labelFields: key(
+    'label:#fields',
+    'hash; capability -> JSON of the input fields that become labels, as the latest agent to offer it has declared them',
+  ),
   deadRuns: key('label:#dead', 'zset; run id -> ms submitted; runs in which a task has died, until they are deleted'),
   outcomeRuns: key(
     (capability: string) => `label:#outcomes:{${capability}}`,
@@ -277,6 +281,7 @@ export const queueFields = {
   step: usual(text('sp', 'its name in its tree')),
   source_id: text('si', 'id of the message from which a trigger started it, or its idempotency key'),
   labels: json('lb', 'JSON of its labels, including inherited ones'),
+  added_labels: json('lba', 'JSON of the names of those that come from an input or a handler'),
   detached: flag('dt', '1: a cancellation from above stops at it'),
   expects_children: flag('ec', '1: a caller has named it as a parent before its first attempt'),
   shared_with: text(
@@ -380,6 +385,7 @@ export const queueRunFields = {
   submitted_at: time('t0', 'ms when it was stored'),
   finished_at: time('t3', 'ms when its last task ended'),
   labels: json('lb', 'JSON of its labels'),
+  added_labels: json('lba', 'JSON of the names of the labels that were added to its tasks'),
   name: text('nm', 'its name'),
   priority: number('p', 'the class of the tasks that state none'),
   deadline_at: time('d', 'ms after which its tasks are dead'),

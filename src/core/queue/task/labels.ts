@@ -1,7 +1,7 @@
 // Labels as users type and read them: 'customer=Acme'.
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { show } from '../../../base/names.js';
-import type { Labels } from '../../tasks/contract.js';
+import type { Labels, TaskMessage } from '../../tasks/contract.js';
 
 /** Parses 'team=core', or 'team' for any value. Throws INVALID_INPUT if a name has two values. */
 export function readLabels(typed: readonly string[] = []): Record<string, string | null> {
@@ -19,6 +19,18 @@ export function readLabels(typed: readonly string[] = []): Record<string, string
   }
   return Object.fromEntries(labels);
 }
+
+/** The labels that a submission has stated, which never change. `added` names the others. */
+export const statedLabels = (labels: Labels | undefined, added: readonly string[] | undefined): Labels | undefined =>
+  added === undefined
+    ? labels
+    : Object.fromEntries(Object.entries(labels ?? {}).filter(([name]) => !added.includes(name)));
+
+export type LabelEntry = readonly [name: string, value: string];
+export type Labeled = Pick<TaskMessage, 'labels' | 'added_labels'>;
+
+export const addedEntries = ({ labels = {}, added_labels = [] }: Labeled = {}): LabelEntry[] =>
+  added_labels.flatMap((name) => (Object.hasOwn(labels, name) ? [[name, labels[name]!] as const] : []));
 
 /** Such as 'customer=Acme phase=draft'. */
 export const labelsText = (labels: Labels = {}): string =>

@@ -4,6 +4,7 @@
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { show, splitTaskId } from '../../../base/names.js';
 import { type Labels, MAX_ANCESTORS, type Task, type TaskMessage } from '../../tasks/contract.js';
+import { statedLabels } from './labels.js';
 import type { Origin } from './origin.js';
 import { levelField } from './rules/level.js';
 import { undoneBy } from './rules/of-workflow.js';
@@ -17,6 +18,7 @@ export const INHERITED = [
   'ancestors',
   'detached_ancestor',
   'labels',
+  'added_labels',
   'budgeted',
   'replaceable',
   'untrusted',
@@ -87,6 +89,7 @@ export function originBelow(
     ancestors: message.parent === undefined ? undefined : pathOf(message).slice(-MAX_ANCESTORS),
     detachedAncestor: message.detached === true ? id : message.detached_ancestor,
     labels: message.labels,
+    addedLabels: message.added_labels,
     budgeted: message.budgeted,
     replaceable: message.replaceable,
     tenant: message.tenant,
@@ -108,16 +111,19 @@ export function withDefaults<Spec extends Defaults & { readonly parameters?: unk
   return tenant === spec.tenant && priority === spec.priority ? spec : { ...spec, tenant, priority };
 }
 
-/** The fields of a task that `origin` submits with the labels `own`. An inherited label keeps its value. */
+/** The fields of a task that `origin` submits with the labels `own`. An inherited label keeps its value, unless it was added. */
 export function inherit(origin: Origin, own: Labels | undefined): Inherited {
   const { parent, ancestors, detachedAncestor, budgeted, replaceable, untrusted } = origin;
-  const labels = origin.labels === undefined ? own : { ...own, ...origin.labels };
+  const stated = statedLabels(origin.labels, origin.addedLabels);
+  const labels = stated === undefined ? own : { ...origin.labels, ...own, ...stated };
+  const added = origin.addedLabels?.filter((name) => own === undefined || !Object.hasOwn(own, name));
   return {
     parent,
     ...(parent !== undefined && { root: origin.root, hops: origin.hops }),
     ancestors,
     detached_ancestor: detachedAncestor,
     labels: labels === undefined || Object.keys(labels).length === 0 ? undefined : labels,
+    ...(added?.length && { added_labels: added }),
     budgeted,
     ...(replaceable && { replaceable }),
     untrusted,

@@ -45,6 +45,7 @@ export interface Origin {
   readonly ancestors?: string[] | undefined;
   readonly detachedAncestor?: string | undefined;
   readonly labels?: Labels | undefined;
+  readonly addedLabels?: string[] | undefined;
   readonly budgeted?: boolean | undefined;
   readonly replaceable?: true | undefined;
   readonly tenant?: string | undefined;

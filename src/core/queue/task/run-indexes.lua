@@ -5,15 +5,19 @@
 -- `names`: keys without the prefix, separated by spaces (run-indexes.ts). `at`: the run's score in the index of all
 -- runs. -> true if the run was missing from an index
 local function index_run(run, at, names, is_new)
-  local known = is_new and redis.call('HSET', KEY.indexed, run, names) or redis.call('HGET', KEY.indexed, run)
-  local all, is_changed = is_new and names or known or '', false
+  if is_new then redis.call('HSET', KEY.indexed, run, names) end
+  local known = not is_new and redis.call('HGET', KEY.indexed, run) or ''
+  local all, is_known, is_changed = { known }, {}, false
+  for name in string.gmatch(known, '%S+') do
+    is_known[name] = true
+  end
   for name in string.gmatch(names, '%S+') do
     if redis.call('ZADD', PREFIX .. ':' .. name, at, run) == 1 then is_changed = true end
-    if not string.find(all, name, 1, true) then
-      all, is_changed = all .. ' ' .. name, true
+    if not is_new and not is_known[name] then
+      all[#all + 1], is_known[name], is_changed = name, true, true
     end
   end
-  if is_changed and not is_new then redis.call('HSET', KEY.indexed, run, all) end
+  if is_changed and not is_new then redis.call('HSET', KEY.indexed, run, table.concat(all, ' ')) end
   return is_changed
 end
 

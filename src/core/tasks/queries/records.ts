@@ -85,6 +85,7 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     step: fields.step,
     source_id: fields.source_id,
     labels: fields.labels,
+    added_labels: fields.added_labels,
     detached: fields.detached,
     budgeted: fields.budgeted,
     untrusted: fields.untrusted,
@@ -243,6 +244,7 @@ export function toRun(id: string, run: Values<typeof RUN>): Run {
     done: run.done!,
     failed: run.failed!,
     labels: (run.labels ?? {}) as Run['labels'],
+    ...(run.added_labels !== undefined && { added_labels: run.added_labels as string[] }),
     ...(run.budgeted === true && { budgeted: true }),
     submitted_at: iso(run.submitted_at)!,
     ...(run.finished_at === undefined ? {} : { finished_at: iso(run.finished_at)! }),
@@ -355,9 +357,12 @@ export const isNewer = (one: RunCursor, other: RunCursor): boolean =>
 
 /** A standalone task, shown as a run of one task. What a child inherits does not describe its run. */
 export function runOfOne(
-  task: Pick<Task, 'id' | 'status' | 'reason' | 'submitted_at' | 'finished_at' | 'parent' | 'labels' | 'budgeted'>,
+  task: Pick<
+    Task,
+    'id' | 'status' | 'reason' | 'submitted_at' | 'finished_at' | 'parent' | 'labels' | 'added_labels' | 'budgeted'
+  >,
 ): Run {
-  const { labels = {}, budgeted } = task.parent === undefined ? task : {};
+  const { labels = {}, added_labels, budgeted } = task.parent === undefined ? task : {};
   const final = task.finished_at !== undefined;
   const completed = task.status === 'completed' || isSkipped(task);
   return {
@@ -367,6 +372,7 @@ export function runOfOne(
     done: final ? 1 : 0,
     failed: final && !completed ? 1 : 0,
     labels,
+    ...(added_labels && { added_labels }),
     ...(budgeted === true && { budgeted }),
     submitted_at: task.submitted_at,
     finished_at: task.finished_at,

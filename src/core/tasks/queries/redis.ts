@@ -85,6 +85,7 @@ const LISTED: FieldName[] = [
   'finished_at',
   'parent',
   'labels',
+  'added_labels',
   'budgeted',
   'tenant',
 ];
@@ -133,6 +134,7 @@ export function taskQueries(connection: TaskConnection) {
         finished_at: iso(task.finished_at),
         parent: task.parent,
         labels: task.labels as Task['labels'],
+        added_labels: task.added_labels as Task['added_labels'],
         budgeted: task.budgeted,
       });
       return [{ place, run: own, capability: task.capability!, ...sharedTenant([task.tenant]) }];

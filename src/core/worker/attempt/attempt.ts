@@ -20,6 +20,7 @@ import type { Values } from '../../data/values/values.js';
 import { markOfClaimed } from '../../policies/before-handler.js';
 import { type BreakerOptions, underBreaker } from '../../policies/breakers/dependency-call.js';
 import type { Spender } from '../../policies/costs/rules.js';
+import { addLabels } from '../../policies/labels/add.js';
 import type { LockOptions } from '../../policies/locks/client.js';
 import type { HeldLock, LockHolder } from '../../policies/locks/keeper.js';
 import { hasSingleAttempt } from '../../policies/single-attempt.js';
@@ -247,7 +248,11 @@ export class Attempt implements Context, Host {
     const origin = withLiveMark({ ...originBelow(this.id, this.#task), mayDecide: this.mayDecide }, this);
     const first = origin.priority;
     const priority = () => (toPriority(first) === this.priority ? first : this.priority);
-    return Object.defineProperty(origin, 'priority', { get: priority });
+    return Object.defineProperties(origin, {
+      priority: { get: priority },
+      labels: { get: () => this.message.labels },
+      addedLabels: { get: () => this.message.added_labels },
+    });
   }
 
   #handlerCalls(): HandlerCalls {
@@ -874,6 +879,14 @@ export class Attempt implements Context, Host {
   /** A copy, because descendants inherit the message's labels. */
   get labels(): Context['labels'] {
     return { ...this.#task.message.labels };
+  }
+
+  get addLabels(): Context['addLabels'] {
+    return (labels) =>
+      this.gate.pass(async () => {
+        const add = () => addLabels(this.#deps.tasks, this, labels, this.message);
+        Object.assign(this.message, await throughOutages(this.client.instance, this.signal, add));
+      });
   }
 
   get tenant(): string | undefined {

@@ -47,6 +47,11 @@ export interface Context {
   /** The task's labels, including inherited ones. Empty for requests. */
   readonly labels: Readonly<Record<string, string>>;
   /**
+   * Adds labels to the task, and to the tasks that it submits afterwards. Rejects with INVALID_INPUT if the task was
+   * submitted with another value for one of them. In a request, it has no effect.
+   */
+  addLabels(this: void, labels: Readonly<Record<string, string>>): Promise<void>;
+  /**
    * Set if the task came from outside the fleet, or has read the result of such a task. What the handler submits,
    * sends, publishes and returns then carries the mark. See docs/guides/untrusted.md.
    */

@@ -13,6 +13,7 @@ import type { Cancel, Random } from '../../../base/time/clock.js';
 import { admitAttempt, needsAdmission, refusalOfResident } from '../../policies/before-handler.js';
 import { AttemptCalls } from '../../policies/breakers/attempt-calls.js';
 import { excuse } from '../../policies/breakers/outage.js';
+import { addLabelsOfInput } from '../../policies/labels/add.js';
 import { hasSingleAttempt } from '../../policies/single-attempt.js';
 import { announceStart } from '../../queue/attempt/claim.js';
 import { graceMsOf } from '../../queue/attempt/grace.js';
@@ -141,6 +142,9 @@ export class Executor {
       if (offer.refusal !== undefined) return unstarted(failureOf(offer.refusal, this.#deps.clock.now()));
       if (task.grant.emitted) await this.#resumeStream(offer);
       const message = task.message.parameters_blob === undefined ? task.message : await this.#loadInput();
+      const fields = offer.record.label_fields;
+      if (fields !== undefined)
+        Object.assign(task.message, await addLabelsOfInput(this.#deps.tasks, task.grant, fields, message));
       const returned = await this.#invoke(offer, message.parameters ?? {});
       return await this.#returned(returned);
     } catch (thrown) {

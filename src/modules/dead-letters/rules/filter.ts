@@ -2,6 +2,7 @@
 
 import { agentOf } from '../../../base/instances.js';
 import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
+import type { LabelFilter } from '../../../core/tasks/views/list.js';
 
 /** All conditions that are given must match. */
 export interface LetterFilter {
@@ -22,6 +23,10 @@ export interface LetterFilter {
    * of the body is searched.
    */
   readonly text?: string;
+  /** The labels that it must have. null matches any value. */
+  readonly labels?: LabelFilter;
+  /** Only the work that the message or submission with this id has started, and that message itself. */
+  readonly sourceId?: string;
   readonly task?: string;
   readonly run?: string;
   /** An agent, or one of its instances. */
@@ -35,7 +40,8 @@ export interface LetterFilter {
 export const namesOf = ({ id, task, published_as }: DeadLetter): string[] =>
   [id, task, published_as?.id].filter((name) => name !== undefined);
 
-export function matches(letter: DeadLetter, filter: LetterFilter): boolean {
+/** `labels` and `sourceId` need the store; see pagesOf(). */
+export function matches(letter: DeadLetter, filter: Omit<LetterFilter, 'labels' | 'sourceId'>): boolean {
   const { ids, capability, reason, fingerprint, since, until, attempts, text, task, run, agent, version } = filter;
   const died = since === undefined && until === undefined ? 0 : Date.parse(letter.died_at);
   return (

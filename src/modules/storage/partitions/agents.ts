@@ -39,6 +39,7 @@ export function joinAgentStores(
         await waitForAll(others.map((store) => store.join(card, instance, joined.kind, leaseMs)));
       return joined;
     },
+    labelFields: () => first.labelFields(),
     leave: (...args) => everywhere((store) => store.leave(...args)),
     async beat(...args) {
       const outcomes = await router.all((store) => store.beat(...args));

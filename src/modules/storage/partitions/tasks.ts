@@ -55,6 +55,7 @@ const BY_ID = [
   'readers',
   'neverContinues',
   'rejectInput',
+  'relabel',
   'requireVersion',
   'retire',
   'deleteRejected',

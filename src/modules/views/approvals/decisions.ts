@@ -6,6 +6,7 @@ import type { JournalEntry } from '../../../core/journal/store.js';
 import type { Amounts } from '../../../core/policies/budgets/contract.js';
 import { costText } from '../../../core/policies/costs/report.js';
 import { APPROVAL } from '../../../core/queue/task/rules/reserved-keys.js';
+import { type About, whichAreAbout } from '../../../core/tasks/about.js';
 import { actionText } from '../../collaboration/sessions/rules.js';
 import { ownName } from '../tree/names.js';
 import { readPaths } from '../tree/paths.js';
@@ -28,11 +29,11 @@ export async function readDecisions(
   stores: Pick<InboxStores, 'journal' | 'tasks' | 'sessions'>,
   limit: number,
   before?: string,
-  tenant?: string,
+  { tenant, labels, sourceId }: About = {},
 ): Promise<{ readonly items: PastDecision[]; readonly next?: string }> {
   const found: JournalEntry[] = [];
   let next = before;
-  const filter = { of: 'decisions', tenant } as const;
+  const filter = { of: 'decisions', tenant, labels } as const;
   const isAnswer = (entry: JournalEntry): boolean => entry.action in OUTCOMES && matches(entry, filter);
   const rejections = new Rejections();
   // The rejection of an approval may be on the previous page.
@@ -45,8 +46,9 @@ export async function readDecisions(
     next = page.length < PAGE ? undefined : page[0]!.id;
     if (next === undefined) break;
   }
-  const entries = found.slice(0, limit);
-  if (found.length > limit) next = entries.at(-1)!.id;
+  const read = found.slice(0, limit).map((entry) => ({ entry, task: entry.object }));
+  if (found.length > limit) next = read.at(-1)!.entry.id;
+  const entries = (await whichAreAbout(stores.tasks, read, { tenant, sourceId })).map(({ entry }) => entry);
   const ids = [...new Set(entries.flatMap(({ action, object }) => (action.startsWith('session.') ? [] : object)))];
   const [tasks, paths] = await Promise.all([stores.tasks.findTreeTasks(ids), readPaths(stores.tasks, ids, tenant)]);
   // The id of an expired task may have been used again.

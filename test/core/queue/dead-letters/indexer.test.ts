@@ -17,6 +17,7 @@ import { StoreUnavailable } from '../../../../src/base/errors/errors.js';
 import { EmbeddedConnection } from '../../../../src/base/redis/embedded/connection.js';
 import { systemNames } from '../../../../src/base/time/clock.js';
 import { createEmitter } from '../../../../src/core/emitter.js';
+import { LabelsPolicy } from '../../../../src/core/policies/labels/policy.js';
 import { LetterIndexer } from '../../../../src/core/queue/dead-letters/indexer.js';
 import { queueOf, readLetter } from '../../../../src/core/queue/dead-letters/letter.js';
 import { RedisDeadLetterStore } from '../../../../src/core/queue/dead-letters/redis-store.js';
@@ -116,6 +117,7 @@ it('dead-letters a message once, however often the rest of its batch is retried'
     letters,
     tasks,
     taskCommands: {} as TaskCommands,
+    inputLabels: new LabelsPolicy(agents, world.clock),
     clock: world.clock,
     emitter,
     names: systemNames,

@@ -38,7 +38,7 @@ const REDIS = {
   ),
   expiringWithinAMinute: words('outageWait alarm unasked'),
   ofTheInstallation: words(
-    'stalled openings queued epoch pulse limits limit busOnly expirations declaredLimits limitDeclarations refills learned',
+    'stalled openings queued epoch pulse limits limit busOnly expirations labelFields declaredLimits limitDeclarations refills learned',
     'choosing instances agents leftExposed leftGuards owners offers queues beat draining health paused gates pauses',
     'configurationChecks configurationBases configurationChange openBreakers lockInstances lockNumber lockRecovery',
     'shelves replay replays journalHead accessKeys blobLocation riskRules routingModes triggers recovery databaseProblem',

@@ -17,20 +17,26 @@ import { collectPages } from '../../runtime/pages.js';
 
 const MAX_LIMIT = 1000;
 
+type Filter = Pick<Parameters<typeof listDecisions.run>[1], 'tenant' | 'label' | 'source_id'>;
+
 export async function approvals(output: Output, _words: Args, options: Options): Promise<void> {
   const limit = readCount(text(options, 'limit') ?? '50', '--limit', MAX_LIMIT);
-  const tenant = readTenant(text(options, 'tenant'));
-  if (options.history === true) return history(output, limit, tenant);
+  const filter: Filter = {
+    tenant: readTenant(text(options, 'tenant')),
+    label: options.label as string[] | undefined,
+    source_id: text(options, 'sourceId'),
+  };
+  if (options.history === true) return history(output, limit, filter);
   return withStores(async (stores) => {
-    const read = (at: { limit: number; cursor?: string }) => listWaitingApprovals.run(stores, { ...at, tenant });
+    const read = (max: number, from?: string) =>
+      collectPages(max, (at) => listWaitingApprovals.run(stores, { ...at, cursor: at.cursor ?? from, ...filter }));
     const [{ items, next }, actions, nowMs] = await Promise.all([
-      read({ limit }),
-      tenant === undefined ? pendingActions(stores.sessions) : [],
+      read(limit),
+      Object.values(filter).every((value) => value === undefined) ? pendingActions(stores.sessions) : [],
       stores.now(),
     ]);
     // A full page has `next` even if it is the last one.
-    const hasMore =
-      actions.length > limit || (next !== undefined && (await read({ limit: 1, cursor: next })).items.length > 0);
+    const hasMore = actions.length > limit || (next !== undefined && (await read(1, next)).items.length > 0);
     output.redactedResult({ items, ...(actions.length > 0 && { actions: actions.slice(0, limit) }) }, (found) => {
       const tables = [
         taskLines(found.items, nowMs),
@@ -45,9 +51,9 @@ export async function approvals(output: Output, _words: Args, options: Options):
   });
 }
 
-function history(output: Output, limit: number, tenant: string | undefined): Promise<void> {
+function history(output: Output, limit: number, filter: Filter): Promise<void> {
   return withStores(async (stores) => {
-    const { items, next } = await collectPages(limit, (at) => listDecisions.run(stores, { ...at, tenant }));
+    const { items, next } = await collectPages(limit, (at) => listDecisions.run(stores, { ...at, ...filter }));
     output.redactedResult({ items }, ({ items }) =>
       items.length === 0
         ? 'The journal has no decisions.'

@@ -4,10 +4,11 @@ import { InvalidInput } from '../../../../base/errors/errors.js';
 import { compact } from '../../../../base/objects.js';
 import { count } from '../../../../base/wording.js';
 import { LETTER_REASONS } from '../../../../core/queue/dead-letters/contract.js';
+import { readLabels } from '../../../../core/queue/task/labels.js';
 import type { LetterFilter } from '../../../../modules/dead-letters/rules/filter.js';
 import { quote, readCount, readDuration, readName, readTaskId, readTenant } from '../../input/option-values.js';
 import type { Output } from '../../output/output.js';
-import { type Command, type Options, optional, text } from '../../program/command.js';
+import { type Command, collect, type Options, optional, text } from '../../program/command.js';
 
 export function withFilterOptions(command: Command): Command {
   return command
@@ -23,6 +24,8 @@ export function withFilterOptions(command: Command): Command {
       '-t, --text <words>',
       'only with these words in the error, agent or message (the first 300 characters, if it is not a task)',
     )
+    .option('-l, --label <label>', 'only with this label: name=value, or name; may be repeated', collect)
+    .option('--source-id <id>', 'only the work that this message id or idempotency key has started')
     .option('--task <id>', 'only this task')
     .option('--run <id>', 'only tasks of this run')
     .option('-a, --agent <id>', 'only if this agent or instance ran the last attempt')
@@ -44,6 +47,8 @@ export function filterOf(words: readonly (string | undefined)[], options: Option
     until: optional(options, 'until', moment),
     attempts: optional(options, 'attempts', (value) => readCount(value, '--attempts', 1000)),
     text: text(options, 'text'),
+    labels: options.label === undefined ? undefined : readLabels(options.label as string[]),
+    sourceId: text(options, 'sourceId'),
     task: optional(options, 'task', readTaskId),
     run: optional(options, 'run', (value) => readTaskId(value).split('.', 1)[0]!),
     agent: text(options, 'agent'),
