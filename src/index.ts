@@ -33,6 +33,7 @@ export type {
 } from './base/postgres/application.js';
 export type { Priority, PriorityInput } from './base/priority.js';
 export { validate } from './base/validation/validate.js';
+export type { ListenerContext } from './core/context/caller-context.js';
 export type { Artifacts } from './core/data/artifacts/client.js';
 export type { Artifact, ArtifactOptions } from './core/data/artifacts/contract.js';
 export type { BlobContent } from './core/data/blobs/contract.js';

@@ -8,7 +8,7 @@ export const research = workflow('research', async ({ question }, flow) => {
   const ai = durable(flow);
   // Each model call and tool call is a step: it streams to the page, is charged to the budget, and survives a crash.
   const report = await streamText({
-    model: ai.model(model, { key: 'research', prices }),
+    model: ai.model(model, { key: 'research', prices, emit: true }),
     tools: ai.tools({ search }),
     system: "Search Muster's manual at most four times. Then answer in 150 words of plain text, and name your sources.",
     prompt: question,

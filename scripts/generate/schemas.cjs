@@ -1,4 +1,4 @@
-// Generates schemas/*.json, docs/asyncapi.json and docs/openapi.json from the sources.
+// Generates schemas/*.json, docs/asyncapi.json, docs/openapi.json and Python's patterns of secrets from the sources.
 // A test compares them with documents(), so it fails if `npm run generate` was forgotten.
 const { mkdirSync, readdirSync, rmSync, writeFileSync } = require('node:fs');
 const { dirname, join } = require('node:path');
@@ -6,13 +6,18 @@ const { dirname, join } = require('node:path');
 const BINDING = '0.3.0';
 
 /** Path -> content of every generated file. Each argument but `version` is the module of that name. */
-function documents({ contracts, topology, events, api, version }) {
+function documents({ contracts, topology, events, api, redaction, version }) {
   const files = {};
   for (const name of Object.keys(contracts.CONTRACTS)) {
     files[`schemas/${name}.json`] = print(contracts.schemaOf(name, 'draft-2020-12'));
   }
   files['docs/asyncapi.json'] = print(asyncapi({ contracts, topology, events, version }));
   files['docs/openapi.json'] = print(api.apiDocument(version));
+  const forms = Object.entries(redaction.SECRET_FORMS).map(([name, { flags, source }]) => [
+    name,
+    `(?a${flags.replace('g', '')})${source}`,
+  ]);
+  files['clients/python/src/muster/_secret_forms.json'] = print(Object.fromEntries(forms));
   return files;
 }
 
@@ -193,6 +198,7 @@ function main() {
     topology: require('../../src/base/bus/topology.js'),
     events: require('../../src/app/catalog.js'),
     api: require('../../src/interfaces/api/api.js'),
+    redaction: require('../../src/base/telemetry/redact.js'),
     version: require('../../package.json').version,
   });
   mkdirSync(join(root, 'schemas'), { recursive: true });

@@ -1,14 +1,45 @@
 // The stores as a scoped caller reads them. A task that it may see can wait for, or descend from, one that it may not.
+
 import { overlay } from '../base/overlay.js';
 import type { Scope } from '../core/access/contract.js';
+import { withPublicErrors } from '../core/data/output/public-errors.js';
 import { findInScope, idsInScope, isTreeInScope } from '../core/tasks/scope.js';
 import type { StoreReader } from './stores.js';
 
 /** Replaces the id of a task in an explanation. */
 const HIDDEN = '(outside your scope)';
 
-export function scopedReader(stores: StoreReader, scope: Scope | undefined): StoreReader {
-  if (scope === undefined) return stores;
+/** Views quote errors in their sentences, so a tenant's views are built from records without them. */
+const withoutErrors = <Store extends object>(store: Store): Store =>
+  new Proxy({} as Store, {
+    get(_, name) {
+      const member = Reflect.get(store, name, store);
+      if (typeof member !== 'function') return member;
+      return (...args: unknown[]) => {
+        const answer = member.apply(store, args);
+        if (typeof answer?.then === 'function') return answer.then(withPublicErrors);
+        return answer?.[Symbol.asyncIterator] === undefined ? answer : eachWithoutErrors(answer);
+      };
+    },
+  });
+
+async function* eachWithoutErrors(items: AsyncIterable<unknown>): AsyncGenerator<unknown> {
+  for await (const item of items) yield withPublicErrors(item);
+}
+
+function ofTenant(stores: StoreReader): StoreReader {
+  const tasks = withoutErrors(stores.tasks);
+  return {
+    ...stores,
+    tasks: overlay(tasks, { page: (filter, from) => tasks.page({ ...filter, omitsErrors: true }, from) }),
+    workflows: withoutErrors(stores.workflows),
+    letters: withoutErrors(stores.letters),
+  };
+}
+
+export function scopedReader(all: StoreReader, scope: Scope | undefined): StoreReader {
+  if (scope === undefined) return all;
+  const stores = scope.tenants === undefined ? all : ofTenant(all);
   const { tasks, locks, limits, budgets } = stores;
   const isVisible = async (id: string): Promise<boolean> => (await findInScope(tasks, scope, [id])).has(id);
   const shown = async (id: string | undefined) => (id === undefined || (await isVisible(id)) ? id : HIDDEN);

@@ -5,6 +5,7 @@ import Ajv2020 from 'ajv/dist/2020';
 import addFormats from 'ajv-formats';
 import * as events from '../../src/app/catalog.js';
 import * as topology from '../../src/base/bus/topology.js';
+import * as redaction from '../../src/base/telemetry/redact.js';
 import * as api from '../../src/interfaces/api/api.js';
 import * as contracts from './published/contracts.js';
 
@@ -13,7 +14,7 @@ const { documents } = require('../../scripts/generate/schemas.cjs') as {
   documents(parts: object): Record<string, string>;
 };
 const { version } = JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8')) as { version: string };
-const files = documents({ contracts, topology, events, api, version });
+const files = documents({ contracts, topology, events, api, redaction, version });
 const read = (file: string): string => readFileSync(path.join(root, file), 'utf8');
 
 it.each(Object.keys(files))('%s is up to date (otherwise run npm run generate)', (file) => {

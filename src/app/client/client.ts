@@ -15,7 +15,7 @@ import type { Priority, PriorityInput } from '../../base/priority.js';
 import { checkFilter, checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Await, WaitOptions } from '../../base/waiting.js';
-import type { CallerContext } from '../../core/context/caller-context.js';
+import type { CallerContext, ListenerContext } from '../../core/context/caller-context.js';
 import { currentWork, duringCurrentWork } from '../../core/context/running-work.js';
 import type { Artifacts } from '../../core/data/artifacts/client.js';
 import type { StreamEntry, StreamOptions } from '../../core/data/output/contract.js';
@@ -113,7 +113,7 @@ export class Client {
     holder?: LockHolder,
     calls: Calls = directCalls,
   ) {
-    this.#scope = new Scope(instance, origin, during, holder, calls);
+    this.#scope = new Scope(this, instance, origin, during, holder, calls);
     this.#close = close;
   }
 
@@ -571,7 +571,7 @@ export class Client {
    */
   subscribe<Out>(
     topics: Topic<unknown, Out> | readonly Topic<unknown, Out>[],
-    handler: (event: TypedEvent<Out>) => void | Promise<void>,
+    handler: (event: TypedEvent<Out>, context: ListenerContext) => void | Promise<void>,
     options?: SubscribeOptions & { root?: TaskHandle | RunHandle | string },
   ): Promise<Subscribed>;
   subscribe(
@@ -581,7 +581,7 @@ export class Client {
   ): Promise<Subscribed>;
   async subscribe(
     pattern: string | Topic | readonly (string | Topic)[],
-    handler: (event: never) => void | Promise<void>,
+    handler: (event: never, context: ListenerContext) => void | Promise<void>,
     options: SubscribeOptions & { root?: TaskHandle | RunHandle | string } = {},
   ): Promise<Subscribed> {
     return subscribeTo(this.#scope, [pattern].flat(), handler as TopicHandler, options);

@@ -45,8 +45,8 @@ export function subscribeTo(
   const { root, durable } = options;
   const { wrapHandler } =
     require('../../core/messaging/subscriptions/handler.js') as typeof import('../../core/messaging/subscriptions/handler.js');
-  const wrapped = wrapHandler(scope.instance.ports.middleware, handler, () => scope.caller.tenant);
-  const hear: TopicHandler = scope.caller.listener(wrapped, {
+  const wrapped = wrapHandler(scope.instance.ports.middleware, handler);
+  const hear = scope.caller.listener(wrapped, {
     isShared: durable !== undefined,
     tenantOf: (event) => tenantPassedOn(event, scope.instance.modules.eventNames),
   });

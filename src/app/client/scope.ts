@@ -1,15 +1,19 @@
 // What the calls of one client share: its process, and on whose behalf it acts.
-import type { Calls } from '../../base/calls.js';
+
+import { type Calls, directCalls } from '../../base/calls.js';
 import { Closed } from '../../base/errors/errors.js';
 import type { Participant } from '../../base/participant.js';
+import { currentTraceparent, newTraceparent } from '../../base/telemetry/tracing.js';
 import type { Await } from '../../base/waiting.js';
 import { CallerContext } from '../../core/context/caller-context.js';
+import { duringCurrentWork } from '../../core/context/running-work.js';
 import { changeRecorder, type RecordChange } from '../../core/journal/changes.js';
 import type { LockHolder } from '../../core/policies/locks/keeper.js';
 import { orSurvivor } from '../../core/queue/task/merged.js';
 import type { Origin } from '../../core/queue/task/origin.js';
 import type { RunHandle } from '../../core/tasks/client.js';
 import type { Instance } from '../instance.js';
+import type { Client } from './client.js';
 
 export const runIdOf = (run: Pick<RunHandle, 'id'> | string): string =>
   String((run as Partial<RunHandle> | undefined)?.id ?? run);
@@ -25,14 +29,17 @@ export class Scope {
   readonly calls: Calls;
   isJournaled = true;
   #caller: CallerContext | undefined;
+  readonly #client: Client;
 
   constructor(
+    client: Client,
     instance: Instance,
     origin: Origin | undefined,
     during: Await,
     holder: LockHolder | undefined,
     calls: Calls,
   ) {
+    this.#client = client;
     this.instance = instance;
     this.origin = origin;
     this.during = during;
@@ -41,7 +48,11 @@ export class Scope {
   }
 
   get caller(): CallerContext {
-    this.#caller ??= new CallerContext(this.instance.ports.tasks, this.origin);
+    this.#caller ??= new CallerContext(this.instance.ports.tasks, this.origin, (origin) => {
+      if (origin === undefined) return this.#client;
+      const traceparent = currentTraceparent() ?? newTraceparent(this.instance.ports.random, true);
+      return this.#client.onBehalfOf({ ...origin, traceparent }, duringCurrentWork, undefined, directCalls);
+    });
     return this.#caller;
   }
 

@@ -23,6 +23,9 @@ export const PROPERTIES = {
   delivery_mode: 'deliveryMode',
 } as const;
 
+/** Stands for a value that amqplib has already rounded, and which could then pass for another id. */
+export const ROUNDED = '(an integer above 2^53)';
+
 /** Deeper tables could not be stored as the input of a task. */
 const MAX_LEVELS = 16;
 
@@ -40,8 +43,7 @@ const tableOf = (table: object, level: number): Record<string, Json> =>
 
 function jsonOf(value: unknown, level: number): Json {
   if (typeof value === 'string' || typeof value === 'boolean') return value;
-  // amqplib has already rounded a larger integer, which could then pass for another id.
-  if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER ? value : null;
+  if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER ? value : ROUNDED;
   if (typeof value !== 'object' || value === null || level > MAX_LEVELS) return null;
   if (Buffer.isBuffer(value)) return value.toString(isUtf8(value) ? 'utf8' : 'base64');
   if (Array.isArray(value)) return value.map((item) => jsonOf(item, level + 1));

@@ -20,6 +20,9 @@ export interface ErrorRecord {
   readonly errors?: readonly ErrorRecord[];
 }
 
+/** A handler gives an error a code with this prefix to show its message to callers outside the fleet. */
+export const PUBLIC_CODE = 'PUBLIC_';
+
 const UNREADABLE = 'a value that cannot be read';
 const MAX_CODE = 200;
 const OUTER = { message: 2000, stack: 4000 } as const;
@@ -72,9 +75,9 @@ function recordOf(thrown: unknown, walk: Walk, max: typeof OUTER | typeof INNER)
   const cause = innerOf(propertyOf(thrown, 'cause'), walk);
   const listed = propertyOf(thrown, 'errors');
   const errors = isList(listed) ? listed.slice(0, MAX_INNER).flatMap((each) => innerOf(each, walk) ?? []) : [];
-  // Messages of MusterError already name their causes.
+  // Messages of MusterError already name their causes, and a public message must not.
   const isOurs = attempt(() => thrown instanceof MusterError) === true;
-  const inner = isOurs ? [] : [...(cause === undefined ? [] : [cause]), ...errors];
+  const inner = isOurs || code.startsWith(PUBLIC_CODE) ? [] : [...(cause === undefined ? [] : [cause]), ...errors];
   const said = ownMessage(thrown);
   const streams = { stdout: propertyOf(thrown, 'stdout'), stderr: propertyOf(thrown, 'stderr') };
   const head = withSignal(said, propertyOf(thrown, 'signal'));

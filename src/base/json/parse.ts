@@ -48,14 +48,20 @@ export function indentedJson(text: string): string {
   return 'problem' in read ? text : JSON.stringify(read.value, undefined, 2);
 }
 
+/** Below it, a double keeps every amount in cents. */
+const MAX_PRINTED_DOUBLE = 1e13;
+
 /**
- * Whether parsing changes a number before its decimal point: an integer above 2^53 that gets rounded, or one too large
- * for a double. Digits after the point are rounded by every program that reads JSON.
+ * Whether a number would be passed on with other digits. That is not so for a double that was printed with more digits
+ * than it needs, as C prints 0.1 as 0.10000000000000001.
  */
 export function changesNumber(written: string): boolean {
-  const read = Number(written);
-  if (Math.abs(read) <= Number.MAX_SAFE_INTEGER) return false;
-  return !Number.isFinite(read) || digitsOf(String(read)) !== digitsOf(written);
+  const [read, digits] = [Number(written), digitsOf(written)];
+  if (!Number.isFinite(read)) return true;
+  if (digits === digitsOf(String(read))) return false;
+  return (
+    Math.abs(read) >= MAX_PRINTED_DOUBLE || digits.length > 100 || digits !== digitsOf(read.toPrecision(digits.length))
+  );
 }
 
 /** The numbers in JSON, with their positions. It does not check the syntax. */
@@ -73,18 +79,18 @@ function* numbersIn(text: string): Generator<[written: string, from: number]> {
   }
 }
 
-/** The JSON with quotes around each integer that parsing would round. It does not check the syntax. */
+/** The JSON with quotes around each long number that parsing would round. It does not check the syntax. */
 export function quoteLongNumbers(text: string): string {
   let [quoted, done] = ['', 0];
   for (const [written, from] of numbersIn(text)) {
-    if (!/^-?\d{16,}$/.test(written) || !changesNumber(written)) continue;
+    if (written.length < 16 || !/^-?\d+(\.\d+)?(e[-+]?\d+)?$/i.test(written) || !changesNumber(written)) continue;
     quoted += `${text.slice(done, from)}"${written}"`;
     done = from + written.length;
   }
   return done === 0 ? text : quoted + text.slice(done);
 }
 
-/** Describes the first number that parsing rounds, even after its point. For sources with exact decimals, such as SQL. */
+/** Describes the first number that parsing rounds, even if it may be a printed double. For sources with exact decimals, such as SQL. */
 export function roundedNumberIn(text: string): string | undefined {
   for (const [written] of numbersIn(text))
     if (digitsOf(String(Number(written))) !== digitsOf(written)) return changedNumber(written);
@@ -153,12 +159,11 @@ function scan(text: string): { members: number; suspect: boolean } {
     } else if (code === 0x7d || code === 0x5d) levels--;
     else if (isDigit(code)) {
       const from = at;
-      while (isDigit(text.charCodeAt(at + 1))) at++;
-      // Without an exponent, 15 digits before the point are always safe.
-      let mayChange = at - from >= 15;
+      // Without an exponent, 15 digits are always safe.
+      let mayChange = false;
       for (let next = text.charCodeAt(at + 1); isOfNumber(next); next = text.charCodeAt(++at + 1))
         mayChange ||= next > 0x39;
-      if (mayChange && changesNumber(text.slice(from, at + 1))) return { members, suspect: true };
+      if ((mayChange || at - from >= 15) && changesNumber(text.slice(from, at + 1))) return { members, suspect: true };
     }
   }
   return { members, suspect: false };

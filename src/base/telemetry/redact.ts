@@ -54,7 +54,7 @@ const VALUE = [
  * A caller with an OIDC token is named 'token:SUBJECT'. That is not a secret after the prefix of an untrusted source or
  * of a guest's tenant, or in a field that holds a caller.
  */
-const CALLER_IN_TEXT = String.raw`(?<=(?<![\w-])(?:a2a|mcp|guest):)token:[^\s"']`;
+const CALLER_IN_TEXT = String.raw`(?:(?<=(?<![\w-])(?:a2a|mcp):)|(?<=(?<![\w-])guest:))token:[^\s"']`;
 const CALLER_FIELD = /^(?:(?:\w+_)?by|actor|author|agent|from|(?:muster\.)?caller)$/;
 const CALLER_PREFIX = 'token:';
 const isCaller = (name: string, value: unknown): value is string =>
@@ -62,7 +62,7 @@ const isCaller = (name: string, value: unknown): value is string =>
 const redactCaller = (caller: string): string => CALLER_PREFIX + redactText(caller.slice(CALLER_PREFIX.length));
 /** Does not match the class of an error, as in 'TokenExpiredError: jwt expired'. */
 const ASSIGNMENT = new RegExp(
-  String.raw`(?!${CALLER_IN_TEXT})((?:${SECRET_WORDS})[\w-]{0,40})(?!(?<=Error|Exception):)(\\?["']?\s*(?:=>|[=:])\s*)((?:(?:bearer|basic|token|api-?key|bot|negotiate)\s+)?(?:${VALUE.join('|')}))`,
+  String.raw`(?!${CALLER_IN_TEXT})((?:${SECRET_WORDS})[\w-]{0,40})(?!(?:(?<=Error)|(?<=Exception)):)(\\?["']?\s*(?:=>|[=:])\s*)((?:(?:bearer|basic|token|api-?key|bot|negotiate)\s+)?(?:${VALUE.join('|')}))`,
   'gis',
 );
 /** Secrets without a separator after their name. The first group of each stays. */
@@ -85,8 +85,22 @@ const MORE_COOKIES = /(cookie\s*[=:]\s*\[redacted\])(?:; ?[\w.-]+=[^\s"';]*)+/gi
 const BEARER = /\b(bearer|basic)\s+([a-z0-9._~+/=-]{8,})/gi;
 /** As in 'Basic authentication failed'. */
 const PLAIN_WORD = /^[A-Z]?[a-z]{1,17}\.*$/;
+const COUNT = /^(\d{1,9}|AMOUNT)\.?$/;
 /** Every form above contains one of these. Most strings of a payload do not, and task events redact each of them. */
 const MAY_HAVE_SECRET = /[:=<]|--|[\w-]{20}|eyJ|bearer|basic/i;
+
+/** For the Python package, whose copy `npm run generate` writes. Its `re` needs each lookbehind to have one length. */
+export const SECRET_FORMS = {
+  url_credentials: URL_CREDENTIALS,
+  url_parameter: URL_PARAMETER,
+  private_key: PRIVATE_KEY,
+  assignment: ASSIGNMENT,
+  more_cookies: MORE_COOKIES,
+  bearer: BEARER,
+  plain_word: PLAIN_WORD,
+  count: COUNT,
+  ...Object.fromEntries([LOGIN_FIELD, ...OTHER_FORMS].map((form, i) => [`other_${i}`, form])),
+};
 
 /**
  * Hides credentials in URLs, `name=value` secrets, private keys and bearer tokens. Redacting a string twice changes
@@ -105,7 +119,7 @@ export function redactText(text: string): string {
 
 /** `name` begins at the secret word. Keeps counts such as 'max_tokens: 500', and their placeholder in a hint. */
 function redactAssignment(_: string, name: string, separator: string, value: string): string {
-  const isCount = /^token./i.test(name) && /^(\d{1,9}|AMOUNT)\.?$/.test(value);
+  const isCount = /^token./i.test(name) && COUNT.test(value);
   // Such as the usage of a model, `tokens: { spent: 5 }`.
   const hasOnlyCounts = /^tokens/i.test(name) && value.startsWith('{') && !/:\s*[^\s\d{]/.test(value);
   return name + separator + (isCount || hasOnlyCounts ? value : REDACTED);

@@ -2,7 +2,9 @@
 // They come from the origin that the client was made for, or else from the running work.
 
 import { NotSupported } from '../../base/errors/errors.js';
+import { compact } from '../../base/objects.js';
 import { type Marked, markOfTasks, type OnRead } from '../policies/untrusted/marked.js';
+import type { Client } from '../ports/client.js';
 import { isForeign, type Owned, storedName } from '../queue/submit/tenant-names.js';
 import type { TaskLookup } from '../queue/task/lookup.js';
 import type { Carried, Origin } from '../queue/task/origin.js';
@@ -15,15 +17,29 @@ interface Stated extends Owned {
   readonly hasBudget: boolean;
 }
 
+/** The second argument of a listener. */
+export interface ListenerContext {
+  /** The tenant of the event, message or vote. */
+  readonly tenant: string | undefined;
+  /** A client whose work belongs to that tenant, wherever it is used. */
+  readonly client: Client;
+}
+
+/** undefined: the client that this context belongs to. */
+type ClientFor = (origin: Omit<Origin, 'traceparent'> | undefined) => Client;
+
 /** Bounds the memory of a loop that a handler has left running. */
 const MAX_STARTED = 100_000;
 
 export class CallerContext {
   readonly #store: TaskLookup;
   readonly #origin: Partial<Origin> | undefined;
+  readonly #clientFor: ClientFor | undefined;
 
-  constructor(store: TaskLookup, origin?: Partial<Origin>) {
+  /** `clientFor`: needed for listeners. */
+  constructor(store: TaskLookup, origin?: Partial<Origin>, clientFor?: ClientFor) {
     this.#store = store;
+    this.#clientFor = clientFor;
     this.#origin = origin;
   }
 
@@ -55,19 +71,28 @@ export class CallerContext {
   }
 
   /**
-   * Call before starting work that names no tenant. Throws NOT_SUPPORTED in a tenant's handler, unless this is its own
-   * client: a limiter that handlers share can run one tenant's code in the asynchronous context of another.
+   * Call before starting work that names no tenant. Throws NOT_SUPPORTED in a tenant's handler or listener, unless this is
+   * its own client: a limiter that they share can run one tenant's code in the asynchronous context of another.
    */
   requireOwnClient(): void {
     const work = currentWork();
-    if (this.#origin !== undefined || work?.context === undefined || work.tenant === undefined || work.hasReturned)
-      return;
+    if (this.#origin !== undefined || work?.tenant === undefined || work.hasReturned) return;
+    const [kind, next] =
+      work.context === undefined
+        ? ['listener', 'Take the client from its second argument, as in (event, { client }) => client.submit(...)']
+        : ['handler', "Use context.client, or add 'tenant: context.tenant' to the call"];
     throw refusal(
       NotSupported(
-        "The tenant of this call is uncertain, because it comes from a tenant's handler and does not use the task's client",
-        "Use context.client, or add 'tenant: context.tenant' to the call",
+        `The tenant of this call is uncertain, because it comes from a tenant's ${kind} and does not use the ${kind}'s client`,
+        next,
       ),
     );
+  }
+
+  /** The tenant of a new record that names none. Throws like requireOwnClient(). */
+  get ownerOfNew(): string | undefined {
+    this.requireOwnClient();
+    return this.tenant;
   }
 
   /**
@@ -152,7 +177,7 @@ export class CallerContext {
    * tenants. With `isShared` no other listener would get them, so they are delivered apart from that work.
    */
   listener<R extends Marked & Owned>(
-    handler: (record: R) => void | Promise<void>,
+    handler: (record: R, context: ListenerContext) => void | Promise<void>,
     { isShared = false, tenantOf = (record: R) => record.tenant } = {},
   ): (record: R) => void | Promise<void> {
     const bound = { tenant: this.#origin?.tenant };
@@ -162,9 +187,35 @@ export class CallerContext {
       const owner = registrar?.isOver === false ? registrar : undefined;
       const isOfOther = isForeign(record, owner ?? bound);
       if (isOfOther && !isShared) return;
-      return new Delivery(isOfOther ? undefined : owner, tenantOf(record)).run(() =>
-        record.untrusted === undefined ? handler(record) : this.read(record.untrusted).then(() => handler(record)),
-      );
+      const delivery = new Delivery(isOfOther ? undefined : owner, tenantOf(record));
+      const call = () => handler(record, this.#contextOf(delivery));
+      return delivery.run(() => (record.untrusted === undefined ? call() : this.read(record.untrusted).then(call)));
+    };
+  }
+
+  #contextOf(delivery: Delivery): ListenerContext {
+    const { tenant } = delivery;
+    const bind = (): Client => {
+      // The work of a listener that a running handler has registered stays in the tree and budget of that handler.
+      const ofHandler = (delivery.context as { readonly client?: Client } | undefined)?.client;
+      if (ofHandler !== undefined) return ofHandler;
+      if (this.#isBound && (tenant ?? this.#origin!.tenant) === this.#origin!.tenant)
+        return this.#clientFor!(undefined);
+      const { author, isAgent } = this.#origin ?? {};
+      const own = { tenant, isResponder: true, untrusted: delivery.untrusted };
+      return this.#clientFor!({
+        ...own,
+        ...compact({ author, isAgent }),
+        onUntrusted: (mark) => delivery.onUntrusted(mark),
+      });
+    };
+    let client: Client | undefined;
+    return {
+      tenant,
+      get client() {
+        client ??= bind();
+        return client;
+      },
     };
   }
 

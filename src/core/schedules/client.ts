@@ -1,11 +1,13 @@
 // client.schedules: tasks that managers submit at regular times.
 
+import { InvalidInput } from '../../base/errors/errors.js';
 import { digestOf } from '../../base/json/digest.js';
 import { checkJson } from '../../base/json/encode.js';
 import { listTenant } from '../../base/paging.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
 import { checkFilter, checkOptions } from '../../base/validation/options.js';
 import { SCHEDULE_ALTERNATIVES } from '../../base/wire/task-alternatives.js';
+import type { CallerContext } from '../context/caller-context.js';
 import { InputNotMovable } from '../data/values/errors.js';
 import type { CoreInstance } from '../instance.js';
 import type { RecordChange } from '../journal/changes.js';
@@ -13,7 +15,7 @@ import { mayAccess, requireAccess } from '../permissions.js';
 import { POLICIES } from '../policies/index.js';
 import { refusalError } from '../queue/policy.js';
 import { MAX_PER_ORDER_KEY } from '../queue/submit/rules/order.js';
-import { isForeign, type Owned, requireOwn, storedName } from '../queue/submit/tenant-names.js';
+import { isForeign, requireOwn, storedName } from '../queue/submit/tenant-names.js';
 import { OrderKeyFull } from '../queue/task/errors.js';
 import type { Origin } from '../queue/task/origin.js';
 import type { SubmitOptions } from '../tasks/client.js';
@@ -22,6 +24,7 @@ import { withFields } from '../tasks/option-fields.js';
 import { inTaskOptions } from '../tasks/option-problems.js';
 import type { Schedule, ScheduleSpec } from './contract.js';
 import { scheduledTask } from './contract.js';
+import { cronAmbiguity } from './cron-dialects.js';
 import { ScheduleExists, ScheduleNotFound } from './errors.js';
 import {
   prepareScheduled,
@@ -58,15 +61,17 @@ export interface ScheduleOptions extends Omit<ScheduleSpec, 'task'> {
   readonly task: Omit<SubmitOptions, OfOneTask> & Omit<ScheduleSpec['task'], keyof SubmitOptions>;
 }
 
+type Caller = Partial<Pick<CallerContext, 'tenant' | 'ownerOfNew'>>;
+
 /** Recurring tasks, as `client.schedules`. See docs/guides/scheduling.md. */
 export class Schedules {
   readonly #instance: CoreInstance;
   readonly #origin: Origin | undefined;
-  readonly #caller: Owned;
+  readonly #caller: Caller;
   readonly #journal: RecordChange | undefined;
 
   /** Use client.schedules. Idempotency keys are scoped to the caller of `origin`. */
-  constructor(instance: CoreInstance, origin?: Origin, caller: Owned = {}, journal?: RecordChange) {
+  constructor(instance: CoreInstance, origin?: Origin, caller: Caller = {}, journal?: RecordChange) {
     this.#journal = journal;
     this.#caller = caller;
     this.#instance = instance;
@@ -84,12 +89,16 @@ export class Schedules {
     const { schedules } = this.#instance.ports;
     const spec = (given?.task ? { ...given, task: withFields('The schedule', given.task) } : given) as ScheduleSpec;
     checkJson(spec, 'The schedule');
-    const tenant = spec?.task?.tenant ?? this.#caller.tenant;
+    const tenant = spec?.task?.tenant ?? this.#caller.ownerOfNew;
     const owned = tenant === undefined ? spec : { ...spec, task: { ...spec.task, tenant } };
     const reword = inTaskOptions(given, { shape: scheduledTask.shape, alternatives: SCHEDULE_ALTERNATIVES });
     const valid = validateSchedule(owned, await schedules.now(), this.#limits, reword);
     const checked = { ...valid, spec: { ...valid.spec, name: await this.#storedName(valid.spec.name) } };
     const { name, task } = checked.spec;
+    const ambiguity = cronAmbiguity(checked.spec.cron ?? '');
+    // A program adds its schedules at every start, and a stored one keeps its times.
+    if (ambiguity !== undefined && (await schedules.find(name))?.spec.cron !== checked.spec.cron)
+      throw InvalidInput(`The schedule '${valid.spec.name}'`, ambiguity);
     const replace = options.replace === true;
     const before = replace ? await schedules.find(name) : undefined;
     requireOwn('schedule', name, before?.spec.task, task);

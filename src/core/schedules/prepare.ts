@@ -12,6 +12,7 @@ import { withLimitTexts } from '../policies/limits/uses.js';
 import { type Limits, prepareTask } from '../queue/submit/prepare.js';
 import type { NewTask } from '../queue/submit/store.js';
 import { type Schedule, type ScheduleSpec, scheduleSpec } from './contract.js';
+import { cronAmbiguity } from './cron-dialects.js';
 import { momentAfter, recurrenceProblem } from './recurrence.js';
 import type { ScheduleStore, StoredSchedule } from './redis-store.js';
 import { recurrenceOf, scheduledTaskId } from './rules.js';
@@ -29,7 +30,8 @@ export function validateSchedule(
   const anchorAt = Math.floor(now / 1000) * 1000;
   const recurrence = recurrenceOf(spec, anchorAt);
   const problem = recurrenceProblem(recurrence, now);
-  if (problem !== undefined) throw InvalidInput(`The schedule '${spec.name}'`, problem);
+  if (problem !== undefined)
+    throw InvalidInput(`The schedule '${spec.name}'`, cronAmbiguity(spec.cron ?? '') ?? problem);
   prepareScheduled(spec, scheduledTaskId(spec.name, now), now, undefined, sampleTraceparent, limits);
   return { spec, anchorAt, nextAt: momentAfter(recurrence, now)! };
 }

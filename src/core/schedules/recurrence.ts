@@ -79,5 +79,6 @@ export function momentsUpTo(recurrence: Recurrence, instant: number, from: numbe
 }
 
 function cronOf({ cron, timeZone }: Recurrence): Cron {
-  return new Cron(cron!, { timezone: timeZone, paused: true });
+  // sloppyRanges accepts the step '0/5', which means the same wherever it is valid.
+  return new Cron(cron!, { timezone: timeZone, paused: true, sloppyRanges: true });
 }

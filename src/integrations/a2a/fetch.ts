@@ -1,11 +1,13 @@
 // The fetch() through which the A2A library reaches a remote agent. Every address, also one from the agent's card or
 // from a redirect, must pass the host rules. Only the configured origin receives the token.
+
 import { type IncomingMessage, request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { failedResponseIn } from '../../base/errors/failed-response.js';
 import { errorMessage } from '../../base/errors/record.js';
+import { quoteLongNumbers } from '../../base/json/parse.js';
 import { type AddressRules, guardedLookup, urlProblem } from '../../base/net/addresses.js';
 import { SSE_TYPE } from '../../base/net/sse.js';
 import { isCertificateRefused, whyUnreachable } from '../../base/net/unreachable.js';
@@ -36,12 +38,12 @@ export async function guardedFetch(options: FetchOptions, target: string, init: 
     const response = await send(options, url, init);
     const { statusCode: status = 0, headers } = response;
     if (status >= 200 && status < 300 && headers['content-type']?.startsWith(SSE_TYPE))
-      return new Response(Readable.toWeb(Readable.from(bounded(host, response))), {
+      return new Response(Readable.toWeb(Readable.from(withExactNumbers(bounded(host, response)))), {
         headers: { 'content-type': SSE_TYPE },
       });
     const body = await buffer(bounded(host, response));
     if ((status >= 200 && status < 300) || ([400, 404, 500].includes(status) && isRpcError(body)))
-      return new Response(body.toString());
+      return new Response(quoteLongNumbers(body.toString()));
     // The other redirects would turn a POST into a GET.
     const redirecting = init.body === undefined ? [301, 302, 303, 307, 308] : [307, 308];
     if (!redirecting.includes(status) || headers.location === undefined) throw statusError(options, url, response);
@@ -95,6 +97,25 @@ async function* bounded(host: string, response: IncomingMessage): AsyncGenerator
     if (bytes > MAX_RESPONSE_BYTES) throw refused(host, `its response exceeds ${MAX_RESPONSE_BYTES} bytes`);
     yield chunk;
   }
+}
+
+/** The library would round the long numbers in an event stream. */
+async function* withExactNumbers(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  let pending: Buffer[] = [];
+  const lines = (): Buffer =>
+    Buffer.from(
+      Buffer.concat(pending)
+        .toString()
+        .replace(/^data:[^\n]*/gm, quoteLongNumbers),
+    );
+  for await (const chunk of chunks) {
+    const end = chunk.lastIndexOf('\n') + 1;
+    pending.push(chunk.subarray(0, end || undefined));
+    if (end === 0) continue;
+    yield lines();
+    pending = [chunk.subarray(end)];
+  }
+  yield lines();
 }
 
 function isRpcError(body: Buffer): boolean {

@@ -49,7 +49,10 @@ export interface ModelOptions extends CallOptions {
   readonly name?: string;
   /** Overrides the retry policy of the task for these calls, field by field. */
   readonly retry?: RetryPolicy;
-  /** Whether answers and tool results are emitted to the task's stream. Default: only those of streamed calls. */
+  /**
+   * Whether answers and tool results are emitted to the task's stream outside ai.stream(), as the provider sends them and
+   * so before any transform. Default: false.
+   */
   readonly emit?: boolean;
   /** Whether ai.stream() joins deltas that arrive within 60 ms, to save CPU time. Default: false. */
   readonly joinDeltas?: boolean;
@@ -138,7 +141,7 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
       : await conversations.begin(request, digests, { ...options, key: options.key ?? supplied });
     const position = positionOf(turn);
     feed?.place(position);
-    const emits = context.kind === 'task' && pipe === undefined && (options.emit ?? isStreamed);
+    const emits = context.kind === 'task' && pipe === undefined && options.emit === true;
     const isAside = calls.earlier !== undefined && !isStreamed && steps.pass() === undefined;
     const kept = isAside ? calls.earlier!.takeResponse(digests.request) : undefined;
     const label = labelOf(options, steps);

@@ -1,4 +1,4 @@
-// Redacts secrets in JSON responses, for the audiences whose projection requires it.
+// Hides errors and secrets in JSON responses, for the audiences whose projection requires it.
 
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -7,7 +7,7 @@ import { Worker } from 'node:worker_threads';
 import { Turns } from '../../base/async/turns.js';
 import { redactPayload } from '../../base/telemetry/redact.js';
 import type { Principal } from '../../core/access/contract.js';
-import { projectionFor } from '../../core/data/output/projections.js';
+import { projectErrors, projectionFor } from '../../core/data/output/projections.js';
 import type { Route, RouteResponse } from './route.js';
 
 /**
@@ -34,9 +34,10 @@ const turns = new Turns();
 export async function redactFor(
   principal: Principal,
   { tag, responses }: Route,
-  response: RouteResponse,
+  given: RouteResponse,
 ): Promise<RouteResponse> {
-  const isJson = responses[response.status]?.content === undefined;
+  const isJson = responses[given.status]?.content === undefined;
+  const response = isJson ? { ...given, body: projectErrors(principal, given.body) } : given;
   if (!isJson || !projectionFor(principal).redacts || WITHOUT_PAYLOADS.has(tag)) return response;
   const json = JSON.stringify(response.body ?? null);
   if (json.length <= MAX_INLINE_LENGTH || THREAD === undefined || !existsSync(THREAD))

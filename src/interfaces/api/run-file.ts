@@ -29,12 +29,12 @@ const LIMITS: FileLimits = { nodes: 2000, bytes: 50_000_000 };
 const MAX_PAGES = 10;
 
 /** `id`: a task or run. Rejects with TASK_NOT_FOUND. */
-export async function runFile(stores: StoreReader, id: string, limits = LIMITS): Promise<string> {
+export async function runFile(stores: StoreReader, id: string, limits = LIMITS, hasLogs = true): Promise<string> {
   const execution = await readExecution(stores, id);
   if (execution === undefined) throw TaskNotFound(id);
   const savedAt = isoTime(await stores.now());
   const responses = new Responses(sharingReads(stores), limits.bytes);
-  for (const node of byImportance(execution.nodes, id).slice(0, limits.nodes)) await responses.addNode(node);
+  for (const node of byImportance(execution.nodes, id).slice(0, limits.nodes)) await responses.addNode(node, hasLogs);
   // The file is meant to be shared.
   const answers = redactPayload({
     [`/api/v1/tasks/${encodeURIComponent(id)}/execution`]: execution,
@@ -68,12 +68,12 @@ class Responses {
     this.#bytesLeft = bytes;
   }
 
-  async addNode({ id, task = id, step }: ExecutionNode): Promise<void> {
+  async addNode({ id, task = id, step }: ExecutionNode, hasLogs: boolean): Promise<void> {
     const { details, logs, chunks } = taskRequests(task);
     if (step !== undefined) await this.#add(stepRequest(task, step));
     if (details.path in this.byPath) return;
     await this.#add(details);
-    await Promise.all([this.#addPages(logs), this.#addPages(chunks)]);
+    await Promise.all([hasLogs && this.#addPages(logs), this.#addPages(chunks)]);
   }
 
   async #addPages(first: DetailRequest): Promise<void> {

@@ -50,7 +50,7 @@ export async function handleInScope(route: Route, received: AnyCall, handle: Han
 
   // An implied scope restricts tasks, and not the requests and handoffs between agents.
   const called = scope.isImplied ? [] : (calls?.(given).filter((name) => name !== undefined) ?? []);
-  const why = refuses?.(given, scope) ?? forbiddenStart(scope, called);
+  const why = refuses?.(given, scope) ?? searchOfErrors(route, given, scope) ?? forbiddenStart(scope, called);
   if (why !== undefined) throw Forbidden(what, why);
   for (const named of work?.(given) ?? [])
     if (named?.kind === 'conversation') {
@@ -79,6 +79,12 @@ export async function handleInScope(route: Route, received: AnyCall, handle: Han
   const response = await handle({ ...call, [part]: restricted });
   if (item === undefined || scope.capabilities === undefined) return response;
   return { ...response, body: await pageInScope(tasks, scope, response.body as Page, item) };
+}
+
+/** A search of dead letters would reveal their errors one character at a time. */
+function searchOfErrors({ tag }: Route, { text, select }: Fields, { tenants }: Scope): string | undefined {
+  if (tenants === undefined || tag !== 'dead letters' || (text ?? Object(select).text) === undefined) return undefined;
+  return "the filter 'text' searches errors, which a tenant's credentials cannot read";
 }
 
 async function withExposed({ method, role }: Route, { client }: AnyCall, scope: Scope): Promise<Scope> {

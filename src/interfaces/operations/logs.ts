@@ -7,7 +7,7 @@ import { gives } from '../../base/validation/named-schemas.js';
 import { logLevel, logLine } from '../../core/data/output/logs/contract.js';
 import { readLogPage } from '../../core/data/output/pages.js';
 import { operation } from './operation.js';
-import { OF_OUTPUT } from './scoping.js';
+import { OF_LOGS } from './scoping.js';
 
 export const logQuery = {
   after: z.string().max(1000).optional().meta({ description: 'Start after the line with this cursor.' }),
@@ -20,7 +20,7 @@ const listLogs = operation({
   path: 'GET /api/v1/tasks/{task_id}/logs',
   command: 'task logs',
   role: 'viewer',
-  scope: OF_OUTPUT,
+  scope: OF_LOGS,
   summary: 'Get the log lines of a task, oldest first',
   params: z.strictObject({ task_id: taskId }),
   input: z.strictObject({

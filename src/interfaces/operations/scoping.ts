@@ -66,6 +66,12 @@ export const OF_OUTPUT: Scoping<OfTask & { readonly tree?: boolean | undefined }
   work: ({ task_id: id, tree }) => [{ id, reach: tree === true ? 'below' : 'self' }],
 };
 
+export const OF_LOGS: typeof OF_OUTPUT = {
+  ...OF_OUTPUT,
+  refuses: (_, { tenants }) =>
+    tenants ? "a task's log is for its developers, and not for a tenant's credentials" : undefined,
+};
+
 export const ofRun = (reach: Work['reach']): Scoping<{ readonly run_id: string }> => ({
   work: ({ run_id: id }) => [{ id, reach }],
 });

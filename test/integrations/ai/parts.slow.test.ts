@@ -1,16 +1,10 @@
 // The conversions between chunks and parts, judged by the AI SDK's own message builder.
+
 import { readUIMessageStream, type UIMessage, type UIMessageChunk, validateUIMessages } from 'ai';
 import * as fc from 'fast-check';
 import { HIDDEN } from '../../../src/integrations/ai/web/contract.js';
-import {
-  chunksOf,
-  closedParts,
-  hiddenChunks,
-  hiddenParts,
-  messageOf,
-  type UiChunk,
-  type UiPart,
-} from '../../../src/integrations/ai/web/parts.js';
+import { hiddenChunks, hiddenParts } from '../../../src/integrations/ai/web/hiding.js';
+import { chunksOf, closedParts, messageOf, type UiChunk, type UiPart } from '../../../src/integrations/ai/web/parts.js';
 import { caseCount } from '../../support/seeds.js';
 import { AI_VERSION } from './version.js';
 

@@ -22,6 +22,7 @@ from ._logs import TaskLogHandler, log_to_stderr
 from ._responder import RequestAttempt
 from ._session import Session
 from ._settings import Endpoint
+from ._redact import redact
 from ._signature import Signature
 from ._transport import Transport, request_chain
 from ._worker import Offer, conclude, handle
@@ -47,7 +48,7 @@ def main(channel: int, lifeline: int) -> None:
         try:
             signature = Signature(_find(setup["main"], *address), name, Context, SyncContext)
         except BaseException as error:
-            traceback.print_exc()
+            sys.stderr.write(redact(traceback.format_exc()))
             problem = (
                 f"A child process could not import the handler of '{name}': {error!r}. Next: define the handler at the "
                 """top level of its module, and start the agent under `if __name__ == "__main__":`."""
@@ -108,7 +109,7 @@ async def _serve(connection: socket.socket, setup: Mapping[str, Any], offers: Ma
 def _exit_after_error(running: asyncio.Task[None]) -> None:
     """The agent would otherwise wait for a reply."""
     if not running.cancelled() and (error := running.exception()) is not None:
-        traceback.print_exception(error)
+        print(redact("".join(traceback.format_exception(error))), end="", file=sys.stderr, flush=True)
         os._exit(1)
 
 

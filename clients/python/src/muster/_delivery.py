@@ -17,7 +17,7 @@ from ._session import Session, survive
 from ._signature import call_function, is_async
 from ._threads import Message, message_of
 from ._transport import log
-from ._untrusted import Delivery
+from ._untrusted import Delivery, MarkedTransport, current_work
 from ._votes import vote_of
 from .errors import MusterError
 
@@ -42,8 +42,10 @@ class Handler:
         self._takes_client = len(names) == 2
 
     async def call(self, session: Session, call: HandlerCall, value: object) -> Any:
-        """Calls the function inside the agent's middleware."""
-        return await through_middleware(session.middleware, call, lambda: self._invoke(value, client_of(session)))
+        """Calls the function inside the agent's middleware. Its client keeps the tenant of the current delivery."""
+        client = client_of(session)
+        client._transport = MarkedTransport(session.transport, current_work.get())
+        return await through_middleware(session.middleware, call, lambda: self._invoke(value, client))
 
     async def _invoke(self, value: object, client: AsyncClient) -> Any:
         given = client if self._is_async else Client._within(Blocking(client, asyncio.get_running_loop()), client)

@@ -7,14 +7,20 @@ import sys
 from datetime import UTC, datetime
 
 from ._attempt import current_attempt
+from ._redact import without_secrets
 
 _STANDARD_FIELDS = {*vars(logging.makeLogRecord({})), "message", "asctime"}
 _MAX_CHARACTERS = 8000
+
+# These reach the application's own handlers too.
+for _name in ("muster", "muster.task", "muster.models"):
+    logging.getLogger(_name).addFilter(without_secrets)
 
 
 def log_to_stderr(level: int) -> None:
     """Has no effect if the application has configured logging."""
     handler = logging.StreamHandler()
+    handler.addFilter(without_secrets)
     if os.environ.get("MUSTER_LOG_FORMAT") == "json" and not sys.stderr.isatty():
         handler.setFormatter(_JsonLines())
     logging.basicConfig(level=level, format="%(asctime)s %(levelname)s %(name)s: %(message)s", handlers=[handler])
@@ -55,6 +61,7 @@ class TaskLogHandler(logging.Handler):
         """Python prints warnings only if no handler exists, so this handler would otherwise silence them."""
         fallback = logging.lastResort
         if fallback and record.levelno >= fallback.level and logging.root.handlers == [self]:
+            without_secrets(record)
             fallback.handle(record)
 
 

@@ -22,6 +22,7 @@ Send = Callable[[Mapping[str, str]], Awaitable[httpx.Response]]
 
 _MAX_VIA = 8
 _STARTS_WORK = re.compile("/api/v1/(tasks|runs|workflows|conversations|requests(/.*)?)")
+_OPENS_RECORD = re.compile("/api/v1/(topics.*|schedules|collaboration/(threads|votes))")
 _TENANT = re.compile("[A-Za-z0-9][A-Za-z0-9_.:-]{0,62}")
 
 
@@ -91,14 +92,20 @@ def _refuse_if_late() -> None:
 def _require_own_client(path: str, stated: Mapping[str, Any]) -> None:
     """A queue or pool that handlers share can run one tenant's code in the context of another."""
     work = current_work.get()
-    if work is None or isinstance(work, Delivery) or work.began_at_0_2 or "muster-tenant" not in work.headers:
+    if work is None or work.began_at_0_2 or "muster-tenant" not in work.headers:
         return
-    if (_STARTS_WORK.fullmatch(path) or path.startswith("/api/v1/topics")) and not stated.get("parent"):
-        raise MusterError(
-            "The tenant of this call is uncertain, because it comes from a tenant's handler and does not use the "
-            "task's client. Next: use context.client, or submit a task with tenant=context.tenant.",
-            code="NOT_SUPPORTED",
-        )
+    if not (_STARTS_WORK.fullmatch(path) or _OPENS_RECORD.fullmatch(path)) or stated.get("parent"):
+        return
+    kind, advice = (
+        ("listener", "give the listener a second parameter, which receives its client")
+        if isinstance(work, Delivery)
+        else ("handler", "use context.client, or submit a task with tenant=context.tenant")
+    )
+    raise MusterError(
+        f"The tenant of this call is uncertain, because it comes from a tenant's {kind} and does not use the {kind}'s "
+        f"client. Next: {advice}.",
+        code="NOT_SUPPORTED",
+    )
 
 
 def _require_tree_budget(path: str, stated: Mapping[str, Any]) -> None:
@@ -116,7 +123,9 @@ def _require_tree_budget(path: str, stated: Mapping[str, Any]) -> None:
 
 
 def _names_tenant(stated: Mapping[str, Any]) -> bool:
-    return all(task.get("tenant") for task in stated.get("tasks") or [stated])
+    scheduled = stated.get("task")
+    tasks = stated.get("tasks") or [scheduled if isinstance(scheduled, Mapping) else stated]
+    return all(task.get("tenant") for task in tasks)
 
 
 class Delivery:

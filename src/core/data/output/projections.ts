@@ -8,10 +8,13 @@ import type { FeedEntry } from '../../messaging/events/redis-store.js';
 import type { Detail } from '../../ports/exposure/contract.js';
 import type { StreamEntry } from './contract.js';
 import { BUDGET, isMarker, PIECE, underOf } from './markers.js';
+import { messageForUser, withPublicErrors } from './public-errors.js';
 
 export interface Projection {
   /** Whether secrets in the payloads of responses and events are hidden. */
   readonly redacts: boolean;
+  /** Whether records have only the public part of their errors. Such a reader gets no logs either. */
+  readonly hidesErrors?: true;
   /** An entry of a task's stream, or undefined if it is withheld. */
   readonly entry: (entry: StreamEntry) => StreamEntry | undefined;
 }
@@ -23,34 +26,28 @@ const VIEWER: Projection = {
   redacts: true,
   entry(entry) {
     if (entry.type !== 'chunk') return entry;
-    // A secret that is split between pieces cannot be recognized.
-    return Object(entry.data).type === PIECE ? undefined : { ...entry, data: redactPayload(entry.data) };
+    return isPiece(entry) ? undefined : { ...entry, data: redactPayload(entry.data) };
   },
 };
 
-const UNAVAILABLE = 'The service is unavailable at the moment. Try again later.';
-const MESSAGES_FOR_USERS: ReadonlyMap<unknown, string> = new Map([
-  ['BUDGET_SPENT', 'The usage limit has been reached.'],
-  ['BUDGET_RESERVED', 'Other requests are using the rest of the usage limit. Try again later.'],
-  ['MODEL_CALL_FAILED', 'The model could not answer. Try again later.'],
-  ['MODEL_TIMED_OUT', 'The model took too long to answer. Try again.'],
-  [
-    'MESSAGES_REFUSED',
-    'The model refused this request. Write again to continue without this message. Earlier files and messages may be left out too.',
-  ],
-  ['WORK_NOT_REPEATABLE', 'Part of this request has already been carried out. Write a new message to continue.'],
-  ['OUTPUT_TOO_LARGE', 'The answer is too long.'],
-  ['CIRCUIT_OPEN', UNAVAILABLE],
-  ['STORE_UNAVAILABLE', UNAVAILABLE],
-]);
+/** The parts of a UI message that are the answer, or that are addressed to the page, which needs them exactly. */
+const FOR_THE_PAGE = /^(text-|reasoning-|tool-(input|approval)|data-(?!chunk$)|source-|file$|(start|finish)(-step)?$)/;
 
-export const messageForUser = (code: string | undefined, otherwise = 'The task failed.'): string =>
-  MESSAGES_FOR_USERS.get(code) ?? otherwise;
+/** A chunk as it leaves the fleet. It may have been joined from pieces, or read from a stored message. */
+export function redactChunk<Chunk>(chunk: Chunk): Chunk {
+  const { type, output } = Object(chunk);
+  if (type === 'tool-output-available') return { ...chunk, output: redactPayload(output) };
+  return typeof type === 'string' && FOR_THE_PAGE.test(type) ? chunk : (redactPayload(chunk) as Chunk);
+}
+
+/** A secret that is split between the pieces of a large chunk cannot be recognized. */
+export const isPiece = (entry: StreamEntry): boolean => entry.type === 'chunk' && Object(entry.data).type === PIECE;
 
 /** The users of an application, whose page renders tool calls. An error's message may describe its internals. */
 export const APPLICATION_USER: Projection = {
   redacts: true,
   entry(entry) {
+    if (entry.type === 'chunk') return { ...entry, data: redactChunk(entry.data) };
     if (entry.type !== 'end' || entry.error === undefined) return entry;
     const { code } = entry.error;
     return { ...entry, error: { code, message: messageForUser(code) } };
@@ -62,7 +59,7 @@ export const guestProjection = (revealed: readonly Detail[] = []): Projection =>
   redacts: true,
   entry(entry) {
     if (entry.type !== 'chunk') return APPLICATION_USER.entry(entry);
-    const data = chunkForGuest(entry.data, revealed);
+    const data = chunkForGuest(redactChunk(entry.data), revealed);
     return data === undefined ? undefined : { ...entry, data };
   },
 });
@@ -70,8 +67,23 @@ export const guestProjection = (revealed: readonly Detail[] = []): Projection =>
 export function projectionFor(principal: Principal): Projection {
   if (principal.stream !== undefined) return APPLICATION_USER;
   if (isOnly(principal, 'guest')) return guestProjection();
-  return isOnly(principal, 'viewer') ? VIEWER : MEMBER;
+  const ofRole = isOnly(principal, 'viewer') ? VIEWER : MEMBER;
+  return principal.scope?.tenants === undefined ? ofRole : forTenant(ofRole);
 }
+
+const forTenant = ({ redacts, entry }: Projection): Projection => ({
+  redacts,
+  hidesErrors: true,
+  entry(given) {
+    const shown = entry(given);
+    if (shown?.type !== 'chunk') return withPublicErrors(shown);
+    return 'errorText' in Object(shown.data) ? { ...shown, data: withPublicErrors(shown.data) } : shown;
+  },
+});
+
+/** A response or a line of an export, without the errors that this caller may not read. */
+export const projectErrors = <T>(principal: Principal, value: T): T =>
+  projectionFor(principal).hidesErrors ? withPublicErrors(value) : value;
 
 export const projectEntries = ({ entry }: Projection, entries: readonly StreamEntry[]): StreamEntry[] =>
   entries.flatMap((one) => entry(one) ?? []);
@@ -81,7 +93,8 @@ const ONLY_NAMES = /^(lock|limit|breaker)\./;
 /** Readers share the entries of the feed, so each is redacted once. */
 const redactedEvents = new WeakMap<FeedEntry, FeedEntry>();
 
-export function projectEvent({ redacts }: Projection, entry: FeedEntry): FeedEntry {
+export function projectEvent({ redacts, hidesErrors }: Projection, given: FeedEntry): FeedEntry {
+  const entry = hidesErrors ? { ...given, text: JSON.stringify(withPublicErrors(JSON.parse(given.text))) } : given;
   if (!redacts || (ONLY_NAMES.test(entry.event) && Object.hasOwn(CORE_EVENTS, entry.event))) return entry;
   return redactedEvents.getOrInsertComputed(entry, () => ({ ...entry, text: redactBody(entry.text) }));
 }
@@ -98,7 +111,7 @@ const DETAIL_TYPES: readonly (readonly [RegExp, Detail])[] = [
 const SDK_IDS = ['id', 'toolCallId', 'approvalId', 'sourceId'];
 const BOUNDARY_TYPE = /^(text-(start|end)|(start|finish|reset)-step|message-metadata)$/;
 
-/** A chunk that is not a model's was written by the handler for its caller, and is sent unchanged. */
+/** A chunk that is not a model's was written by the handler for its caller. */
 function chunkForGuest(data: unknown, revealed: readonly Detail[]): unknown {
   if (typeof Object(data).type !== 'string') return data;
   // The work of a sub-agent is not the answer.

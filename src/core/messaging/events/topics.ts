@@ -11,6 +11,7 @@ import { encodeBody } from '../../../base/json/encode.js';
 import { isTopic, limitKey } from '../../../base/names.js';
 import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { currentExtras } from '../../../base/telemetry/tracing.js';
+import type { ListenerContext } from '../../context/caller-context.js';
 import type { CoreInstance } from '../../instance.js';
 import type { Untrusted } from '../../queue/task/untrusted/contract.js';
 import { publishSpan } from '../../spans.js';
@@ -40,7 +41,9 @@ export interface TopicEvent {
  * May be async. With a durable subscription, the event is acknowledged when the handler returns, and retried if it
  * throws.
  */
-export type TopicHandler = (event: TopicEvent) => void | Promise<void>;
+export type TopicHandler = (event: TopicEvent, context: ListenerContext) => void | Promise<void>;
+/** A TopicHandler with its context. */
+export type EventReceiver = (event: TopicEvent) => void | Promise<void>;
 
 /**
  * The tenant of the work that reacts to an event. Muster's own events pass none on: an alert about a spent budget must

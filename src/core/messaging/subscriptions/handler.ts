@@ -11,7 +11,7 @@ import { isoTime } from '../../../base/time/clock.js';
 import type { Failure } from '../../queue/attempt/rules/verdict.js';
 import { failureOf } from '../../queue/attempt/settle.js';
 import { deliverySpan } from '../../spans.js';
-import type { TopicEvent, TopicHandler } from '../events/topics.js';
+import type { EventReceiver, TopicEvent, TopicHandler } from '../events/topics.js';
 import { deliveries, deliveryOf } from './event-delivery.js';
 import { readData, type Topic } from './topic.js';
 
@@ -21,32 +21,28 @@ export const unhandledEvent = (): Error =>
     "its topic is not among the subscriber's. Add the topic and replay the event, or discard it; 'replace' stops further ones",
   );
 
-/** The handler inside the application's middleware. `tenant` is read in the context of each call. */
-export function wrapHandler(
-  middleware: readonly Middleware[] | undefined,
-  handler: TopicHandler,
-  tenant: () => string | undefined,
-): TopicHandler {
+/** The handler inside the application's middleware. */
+export function wrapHandler(middleware: readonly Middleware[] | undefined, handler: TopicHandler): TopicHandler {
   if (middleware === undefined) return handler;
-  return (event) => {
+  return (event, context) => {
     const { id, attempt, signal } = deliveryOf(event);
     const describe = (): HandlerCall => ({
       kind: 'event',
       name: event.event,
       id,
       attempt,
-      tenant: tenant(),
+      tenant: context.tenant,
       input: event,
     });
     // All events of a subscription share the signal, so a listener for each would leak.
-    return throughMiddleware(middleware, describe, () => handler(event), { signal, onEnd: () => undefined });
+    return throughMiddleware(middleware, describe, () => handler(event, context), { signal, onEnd: () => undefined });
   };
 }
 
 export interface Subscriber {
   /** Its durable name, or else its patterns. */
   readonly name: string;
-  readonly handler: TopicHandler;
+  readonly handler: EventReceiver;
   readonly topics: readonly Topic[];
   /** The size to which an event may decompress. */
   readonly maxBytes: number;

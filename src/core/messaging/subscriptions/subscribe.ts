@@ -6,7 +6,7 @@ import { NAME_PATTERN, taskId } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../instance.js';
 import { TreeFilter } from '../../tasks/tree-filter.js';
-import type { TopicHandler } from '../events/topics.js';
+import type { EventReceiver } from '../events/topics.js';
 import { type EventRetryPolicy, eventRetryPolicy } from './contract.js';
 import { DurableSubscriber } from './durable.js';
 import type { Topic } from './topic.js';
@@ -42,7 +42,7 @@ const settings = z.object({
 export async function subscribe(
   instance: CoreInstance,
   wanted: readonly (string | Topic)[],
-  handler: TopicHandler,
+  handler: EventReceiver,
   { durable, root, ...given }: SubscribeOptions & { readonly root?: string | undefined },
 ): Promise<Subscribed> {
   const { concurrency, retry, replace } = validate(settings, given, 'The subscription');

@@ -8,10 +8,10 @@ interface UnknownTenant {
 }
 
 export const unknownTenantText = ({ tenant, alike }: UnknownTenant): string =>
-  `the tenant '${tenant}' was never created, so it has no budget; ${alike === undefined ? `run 'muster tenant create ${tenant}'` : `did you mean '${alike}'?`}`;
+  `the tenant '${tenant}' was never created, although other tenants have budgets; ${alike === undefined ? '' : `did you mean '${alike}'? Otherwise `}run 'muster tenant create ${tenant}'`;
 
 export const budgetEvents = {
-  /** A task has a tenant that was never created, although other tenants have budgets. Emitted once per process. */
+  /** A task was refused because its tenant was never created, although other tenants have budgets. */
   'tenant.unknown': event<{ readonly tenant: string; readonly task: string; readonly alike?: string | undefined }>({
     level: 'warn',
     message: unknownTenantText,

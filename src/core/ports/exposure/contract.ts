@@ -35,6 +35,9 @@ export type Exposure =
   | readonly Protocol[]
   | { readonly protocols: readonly Protocol[]; readonly budget?: Amounts; readonly reveal?: readonly Detail[] };
 
+/** Begins the tenant and the limit of an outside caller whose credentials name no tenant. */
+export const GUEST_PREFIX = 'guest:';
+
 /** The labels of a task that an outside caller started: the caller's name, and the protocol. */
 export const CALLER_LABEL = 'muster.caller';
 export const PROTOCOL_LABEL = 'muster.protocol';

@@ -37,7 +37,7 @@ export interface Origin {
   readonly scope?: Scope | undefined;
   /** See approvals/deciders.ts. Unset: that depends on the running work. */
   readonly mayDecide?: boolean;
-  /** It is the origin of a request's handler, whose tenant applies even if it has none. */
+  /** It is the origin of a request's handler or of a listener, whose tenant applies even if it has none. */
   readonly isResponder?: boolean;
   /** The task whose handler makes the call. */
   readonly parent?: string;

@@ -275,7 +275,7 @@ export function isWantedTask(task: FilteredTask, filter: Omit<PageFilter, 'limit
     hasLabels(task.labels, filter.labels) &&
     submittedAt >= since &&
     submittedAt <= until &&
-    (text === undefined || hasText(searchedStrings(task, error), text))
+    (text === undefined || hasText(searchedStrings(task, error, filter.omitsErrors), text))
   );
 }
 
@@ -289,6 +289,7 @@ export function searchedStrings(
     readonly parameters?: unknown;
   },
   error = '',
+  omitsErrors = false,
 ): string[] {
   const { id, capability, step = '', labels = {}, tool_errors = [], warnings = [] } = task;
   return [
@@ -297,9 +298,7 @@ export function searchedStrings(
     patternNameOf(task) ?? '',
     task.source_id ?? '',
     step,
-    error,
-    ...tool_errors,
-    ...warnings,
+    ...(omitsErrors ? [] : [error, ...tool_errors, ...warnings]),
     ...Object.entries(labels).map((label) => label.join('=')),
   ];
 }

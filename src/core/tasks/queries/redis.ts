@@ -181,7 +181,7 @@ export function taskQueries(connection: TaskConnection) {
     const isNarrowed = (states ?? capability ?? parent ?? roots ?? tenant ?? exceptTenant) !== undefined;
     const named = ids.filter((id) => filter.ids?.includes(id) ?? true);
     const some = isNarrowed ? await inState(named, filter) : named;
-    return text === undefined || some.length === 0 ? some : withText(some, text);
+    return text === undefined || some.length === 0 ? some : withText(some, text, filter.omitsErrors);
   }
 
   async function inState(
@@ -195,7 +195,7 @@ export function taskQueries(connection: TaskConnection) {
   }
 
   /** Keeps the tasks with a searched string that contains `text`. */
-  async function withText(ids: readonly string[], text: string): Promise<readonly string[]> {
+  async function withText(ids: readonly string[], text: string, omitsErrors?: boolean): Promise<readonly string[]> {
     const fields = storedNames(SEARCHED);
     const pipeline = redis.pipeline();
     for (const id of ids) pipeline.hmget(keys.task(id), ...fields);
@@ -210,7 +210,11 @@ export function taskQueries(connection: TaskConnection) {
     return ids.filter((id, i) => {
       const { capability = '', error, step, labels, tool_errors, source_id } = stored[i]!;
       const task = { id, capability, step, source_id, labels: labels as Task['labels'], parameters: inputOf.get(id) };
-      const strings = searchedStrings({ ...task, ...splitLines(tool_errors) }, errorOf.get(id) ?? searchedError(error));
+      const strings = searchedStrings(
+        { ...task, ...splitLines(tool_errors) },
+        errorOf.get(id) ?? searchedError(error),
+        omitsErrors,
+      );
       return hasText(strings, text);
     });
   }

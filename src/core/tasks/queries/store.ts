@@ -71,6 +71,8 @@ export interface PageFilter extends TaskFilter {
   readonly root?: string | undefined;
   /** Has no index: also set `root`, if it is known. */
   readonly parent?: string | undefined;
+  /** `text` does not search errors, tool errors and warnings. */
+  readonly omitsErrors?: boolean | undefined;
   /** The task must have all of these labels. null matches any value, and has no index. */
   readonly labels?: Readonly<Record<string, string | null>> | undefined;
   /** Only the tasks of this tenant. The cursor then names only runs that have such a task. */

@@ -152,7 +152,7 @@ export class Workflows {
     return this.#view(
       await this.#write(idOf(id), {
         creates,
-        set: { ...set, ...ownedBy(this.#callerContext.tenant), ...marked(this.#callerContext.mark) },
+        set: { ...set, ...ownedBy(this.#callerContext.ownerOfNew), ...marked(this.#callerContext.mark) },
       }),
     );
   }

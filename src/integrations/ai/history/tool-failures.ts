@@ -1,6 +1,6 @@
 // What a model and an end user are told about a tool call that has no result. Pure functions.
 import type { ErrorRecord } from '../../../base/errors/record.js';
-import { messageForUser } from '../../../core/data/output/projections.js';
+import { messageForUser } from '../../../core/data/output/public-errors.js';
 import { type RecordedCall, withInner } from './tool-calls.js';
 
 const MAX_VALUE_CHARS = 4000;

@@ -11,7 +11,6 @@ import {
 } from './builder.js';
 import { closingChunks, isOpenCall } from './closing.js';
 import type { Hidden } from './contract.js';
-import { hiddenChunk } from './hiding.js';
 
 export type { Hidden, UiChunk, UiPart };
 
@@ -81,10 +80,3 @@ export const closedParts = (parts: readonly UiPart[], why: string): UiPart[] =>
     const open = Object(approval).approved === undefined ? unasked : part;
     return messageOf(closingChunks(open, why), { parts: [open] }).parts[0]!;
   });
-
-export const hiddenChunks = (chunks: readonly UiChunk[], hide: readonly Hidden[]): readonly UiChunk[] =>
-  hide.length === 0 ? chunks : chunks.flatMap((chunk) => hiddenChunk(chunk, hide, (p) => hiddenParts(p, hide)) ?? []);
-
-/** The parts that a page builds from the hidden chunks of the same message. */
-export const hiddenParts = (parts: readonly UiPart[], hide: readonly Hidden[]): UiPart[] =>
-  hide.length === 0 ? [...parts] : messageOf(hiddenChunks(chunksOf({ parts }), hide)).parts;

@@ -11,7 +11,8 @@ import { Assembler } from './assembler.js';
 import type { UiContent } from './builder.js';
 import { isOpenCall } from './closing.js';
 import { finalError } from './events.js';
-import { chunksOf, type Hidden, hiddenChunks, messageOf, type UiChunk, type UiPart } from './parts.js';
+import { hiddenChunks } from './hiding.js';
+import { chunksOf, type Hidden, messageOf, type UiChunk, type UiPart } from './parts.js';
 import { type Emitted, UiMessage } from './ui-message.js';
 
 export interface MessageOptions {

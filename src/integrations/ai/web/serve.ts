@@ -9,7 +9,7 @@ import type { Scope } from '../../../core/access/contract.js';
 import { issueStreamToken } from '../../../core/access/stream-tokens.js';
 import type { StreamEntry } from '../../../core/data/output/contract.js';
 import { findSubject } from '../../../core/data/output/ending.js';
-import { APPLICATION_USER, type Projection, projectEntries } from '../../../core/data/output/projections.js';
+import { APPLICATION_USER, isPiece, type Projection, projectEntries } from '../../../core/data/output/projections.js';
 import type { OutputSource, ReadOptions } from '../../../core/data/output/reader.js';
 import { readStreamPages } from '../../../core/data/output/stream.js';
 import {
@@ -58,10 +58,11 @@ export async function openStream(
   const tree = Boolean(scope);
   if (after === END_ID) return undefined;
   for await (const _ of readStreamPages(instance, id, { after, tree, follow: false })) break;
+  const isSent = (entry: StreamEntry): boolean => !projection.redacts || !isPiece(entry);
   async function* pages(signal: AbortSignal): AsyncGenerator<readonly StreamEntry[]> {
     for await (const page of readStreamPages(instance, id, { after, tree, signal, onRead }))
       for (let at = 0; at < page.length; at += EVENTS_PER_WRITE)
-        yield projectEntries(projection, page.slice(at, at + EVENTS_PER_WRITE));
+        yield projectEntries(projection, page.slice(at, at + EVENTS_PER_WRITE)).filter(isSent);
   }
   const chunks = (signal: AbortSignal) =>
     uiChunks(instance, id, { tree: scope, hide, signal, onRead, projection, continues: continues !== undefined });

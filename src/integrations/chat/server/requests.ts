@@ -1,6 +1,8 @@
 // Reads and validates the requests of a page. See ../protocol.ts.
+
 import { z } from 'zod';
 import { MethodNotAllowed, UnreadableRequest, UnsupportedMediaType } from '../../../base/errors/http-errors.js';
+import { readJson } from '../../../base/json/parse.js';
 import { validate } from '../../../base/validation/validate.js';
 import { chatMessage } from '../conversations/contract.js';
 import { MessageTooLarge } from '../conversations/errors.js';
@@ -90,10 +92,10 @@ export async function readRequest(request: Request, maxBytes: number): Promise<R
   // A form on another site can send the user's cookies, but not this type.
   const type = request.headers.get('content-type') ?? 'without a type';
   if (!/^application\/json\s*(;|$)/i.test(type)) throw UnsupportedMediaType(type, 'application/json');
-  return validate(command, await readJson(request, maxBytes), 'The request');
+  return validate(command, await readBody(request, maxBytes), 'The request');
 }
 
-async function readJson({ body }: Request, maxBytes: number): Promise<unknown> {
+async function readBody({ body }: Request, maxBytes: number): Promise<unknown> {
   const pieces: Uint8Array[] = [];
   let bytes = 0;
   for await (const piece of body ?? []) {
@@ -101,9 +103,7 @@ async function readJson({ body }: Request, maxBytes: number): Promise<unknown> {
     if (bytes > maxBytes) throw MessageTooLarge(maxBytes);
     pieces.push(piece);
   }
-  try {
-    return JSON.parse(Buffer.concat(pieces).toString());
-  } catch (cause) {
-    throw UnreadableRequest('The body', 'it is not JSON', { cause });
-  }
+  const read = readJson(Buffer.concat(pieces));
+  if ('problem' in read) throw UnreadableRequest('The body', read.problem);
+  return read.value;
 }

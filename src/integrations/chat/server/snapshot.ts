@@ -2,10 +2,10 @@
 
 import { deferred } from '../../../base/async/deferred.js';
 import { onAbort } from '../../../base/async/on-abort.js';
-import { messageForUser } from '../../../core/data/output/projections.js';
+import { messageForUser } from '../../../core/data/output/public-errors.js';
 import { Wakeups } from '../../../core/data/output/wakeups.js';
 import type { Emitter } from '../../../core/emitter.js';
-import { hiddenParts } from '../../ai/web/parts.js';
+import { hiddenParts } from '../../ai/web/hiding.js';
 import type { ChatMessage, MessagePart, Turn } from '../conversations/contract.js';
 import { memoryOf, readTurns } from '../conversations/turns.js';
 import { type ChatEnding, isForPage, type Snapshot } from '../protocol.js';

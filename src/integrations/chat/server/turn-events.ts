@@ -1,7 +1,8 @@
 // Streams one turn to a page: the answers that it waits for, and then its own.
 
 import { sleep } from '../../../base/time/clock.js';
-import { chunksOf, hiddenParts, type UiChunk } from '../../ai/web/parts.js';
+import { hiddenParts } from '../../ai/web/hiding.js';
+import { chunksOf, type UiChunk } from '../../ai/web/parts.js';
 import { uiChunks } from '../../ai/web/read.js';
 import { isResult } from '../../ai/web/ui-chunk.js';
 import type { ChatMessage, Turn } from '../conversations/contract.js';

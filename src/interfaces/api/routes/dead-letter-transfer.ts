@@ -51,7 +51,10 @@ export const exportDeadLetters = route({
   errors: ['BROKER_UNAVAILABLE'],
   async handle(call) {
     const deadLetters = await deadLettersOf(call);
-    const body = ndjsonStream(async (write) => void (await deadLetters.export(toFilter(call.query), write)));
+    const body = ndjsonStream(
+      call.principal,
+      async (write) => void (await deadLetters.export(toFilter(call.query), write)),
+    );
     return { status: 200, body };
   },
 });

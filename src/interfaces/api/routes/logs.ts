@@ -6,7 +6,7 @@ import { SSE_TYPE } from '../../../base/net/sse.js';
 import { readLogEntries } from '../../../core/data/output/logs/read.js';
 import { END_ID, entryEvents } from '../../../integrations/ai/web/events.js';
 import { logQuery } from '../../operations/logs.js';
-import { OF_OUTPUT } from '../../operations/scoping.js';
+import { OF_LOGS } from '../../operations/scoping.js';
 import { resumeAfter, sseResponse } from '../output-stream.js';
 import { route } from '../route.js';
 import { scopeGuard } from '../scope.js';
@@ -16,7 +16,7 @@ export const followLogs = route({
   path: '/api/v1/tasks/{task_id}/logs/stream',
   id: 'followLogs',
   tag: 'tasks',
-  scope: OF_OUTPUT,
+  scope: OF_LOGS,
   summary: 'Follow the log of a task (server-sent events)',
   description:
     'Each event holds one line, and the last one the end of the task. A client that reconnects with the last id resumes where it left off.',

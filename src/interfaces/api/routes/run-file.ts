@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { scopedReader } from '../../../app/scoped-reader.js';
 import { storeReader } from '../../../app/stores.js';
 import { runId } from '../../../base/names.js';
+import { projectionFor } from '../../../core/data/output/projections.js';
 import { ofRun } from '../../operations/scoping.js';
 import { type Route, route } from '../route.js';
 import { runFile } from '../run-file.js';
@@ -27,6 +28,10 @@ export const exportRun: Route = route({
       'content-security-policy': 'sandbox',
     };
     const stores = scopedReader(storeReader(client.instance), principal.scope);
-    return { status: 200, body: await runFile(stores, params.run_id), headers };
+    return {
+      status: 200,
+      body: await runFile(stores, params.run_id, undefined, !projectionFor(principal).hidesErrors),
+      headers,
+    };
   },
 });

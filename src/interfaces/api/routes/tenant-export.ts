@@ -1,6 +1,7 @@
 // The export of a tenant as an NDJSON stream.
 
 import { z } from 'zod';
+import { projectionFor } from '../../../core/data/output/projections.js';
 import { tenantName } from '../../../core/ports/tenants/contract.js';
 import { exportTenant as writeExport } from '../../../modules/tenancy/tenants/data/export.js';
 import { dataOf } from '../../../modules/tenancy/tenants/data/visit.js';
@@ -28,7 +29,11 @@ export const exportTenant = route({
     // Refuses before the response has begun.
     dataOf(instance);
     const actor = actorOf(principal, instance.config);
-    const body = ndjsonStream(async (write) => void (await writeExport(instance, params.tenant, { actor, write })));
+    const { hidesErrors } = projectionFor(principal);
+    const body = ndjsonStream(principal, async (send) => {
+      const write = async (line: object) => (hidesErrors && Object(line).kind === 'log' ? undefined : send(line));
+      await writeExport(instance, params.tenant, { actor, write });
+    });
     return { status: 200, body };
   },
 });

@@ -45,7 +45,7 @@ export const exportWorkflows = route({
     const { ports, config } = instance;
     const source = storedRecords(ports, { config, scope: principal.scope, signal });
     const { redacts } = projectionFor(principal);
-    const body = ndjsonStream(async (write) => {
+    const body = ndjsonStream(principal, async (write) => {
       try {
         for await (const line of exportLines(source, { ...rest, types: type, phases: phase, ids: id }, ports.clock))
           await write(redacts ? await redactLine(line) : line);

@@ -2,34 +2,29 @@
 
 import type { Client } from '../../../app/client/client.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
-import { unknownTenantText } from '../../../core/policies/budgets/events.js';
-import { checkSpelling, unknownTenant } from '../../../core/policies/budgets/tasks/unknown-tenants.js';
+import { requireCreated } from '../../../core/policies/budgets/tasks/unknown-tenants.js';
 import { refuseLossyServers } from '../../../modules/views/overview/lossy-servers.js';
 import { readTenant } from '../input/option-values.js';
-import type { Output } from '../output/output.js';
 import { type Options, text } from '../program/command.js';
 import { withClient } from './connections.js';
 
 export function withStartingClient<T>(
-  output: Output,
   options: Options,
   work: (client: Client) => Promise<T>,
 ): Promise<T> {
   const tenant = readTenant(text(options, 'tenant'));
   return withClient(async (client) => {
-    await checkStart(output, options, client);
+    await checkStart(options, client);
     if (tenant === undefined) return work(client);
     return work(client.onBehalfOf({ traceparent: newTraceparent(client.instance.ports.random, true), tenant }));
   });
 }
 
-/** Rejects with INVALID_CONFIG or INVALID_INPUT, and warns if no cap will apply to the tenant. */
-export async function checkStart(output: Output, options: Options, client: Client): Promise<void> {
+/** Rejects with INVALID_CONFIG or INVALID_INPUT. */
+export async function checkStart(options: Options, client: Client): Promise<void> {
   const { config, ports } = client.instance;
   if (ports.redis !== undefined) await refuseLossyServers(config, ports.overviews);
   const tenant = text(options, 'tenant');
   if (tenant === undefined || tenant.includes('${')) return;
-  await checkSpelling(client.instance.ports, tenant);
-  const unknown = await unknownTenant(client.instance.ports, tenant);
-  if (unknown !== undefined) output.note(`Warning: ${unknownTenantText(unknown)}`);
+  await requireCreated(ports, tenant);
 }

@@ -12,6 +12,8 @@ export interface Expression {
   readonly not: boolean;
   /** The first path that has a value is used. */
   readonly paths: readonly (readonly string[])[];
+  /** Written after the last `??`. */
+  readonly fallback?: { readonly value: unknown };
   readonly compared?: { readonly isEqual: boolean; readonly with: unknown };
 }
 
@@ -22,27 +24,27 @@ export interface Expression {
 const DOLLAR = "'$'";
 const PART = /\$\{([^}]*)\}/g;
 const WHOLE = /^\$\{([^}]*)\}$/;
-const EXPRESSION =
-  /^(!?)\s*([\w.-]+(?:\s*\?\?\s*[\w.-]+)*)(?:\s*(==|!=)\s*('[^']*'|-?\d+(?:\.\d+)?|true|false|null))?$/;
+const LITERAL = String.raw`'[^']*'|-?\d+(?:\.\d+)?|true|false|null`;
+const EXPRESSION = new RegExp(
+  String.raw`^(!?)\s*([\w.-]+(?:\s*\?\?\s*[\w.-]+)*?)(?:\s*\?\?\s*(${LITERAL}))?(?:\s*(==|!=)\s*(${LITERAL}))?$`,
+);
 
 /** Any other string would always be true. With several templates, at least one must be true. */
 export const CONDITION = /^((\$\{[^}'][^}]*\})+|true|false)$/;
 
 /** undefined: the string is not a valid expression. */
 export function parseExpression(text: string): Expression | undefined {
-  const [, not, paths, operator, literal] = EXPRESSION.exec(text.trim()) ?? [];
+  const [, not, paths, fallback, operator, literal] = EXPRESSION.exec(text.trim()) ?? [];
   if (paths === undefined) return undefined;
-  const value = literal?.startsWith("'")
-    ? literal.slice(1, -1)
-    : literal === undefined
-      ? undefined
-      : JSON.parse(literal);
   return {
     not: not === '!',
     paths: paths.split('??').map((path) => path.trim().split('.')),
-    ...(operator === undefined ? {} : { compared: { isEqual: operator === '==', with: value } }),
+    ...(fallback !== undefined && { fallback: { value: literalOf(fallback) } }),
+    ...(operator === undefined ? {} : { compared: { isEqual: operator === '==', with: literalOf(literal!) } }),
   };
 }
+
+const literalOf = (literal: string): unknown => (literal.startsWith("'") ? literal.slice(1, -1) : JSON.parse(literal));
 
 /** The expressions in a value, at any depth, without escaped dollar signs. */
 export function* expressionsIn(value: unknown): Generator<string> {
@@ -72,12 +74,13 @@ export const holds = (condition: string, scope: Scope, truth: Truth): boolean =>
 
 function evaluate(text: string, scope: Scope, truth: Truth): unknown {
   if (text === DOLLAR) return '$';
-  const { not, paths, compared } = parseExpression(text)!;
+  const { not, paths, fallback, compared } = parseExpression(text)!;
   let value: unknown;
   for (const path of paths) {
     value = valueAt(scope, path);
     if (value !== undefined && value !== null) break;
   }
+  value ??= fallback?.value;
   if (compared !== undefined) value = ((value ?? null) === compared.with) === compared.isEqual;
   return not ? truth.not(value) : value;
 }

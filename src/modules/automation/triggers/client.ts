@@ -5,6 +5,7 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { isLoopback } from '../../../base/net/loopback.js';
 import { sleep } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
+import type { CallerContext } from '../../../core/context/caller-context.js';
 import { isForeign, type Owned, ownedBy, requireOwn } from '../../../core/queue/submit/tenant-names.js';
 import { backlogDepsOf } from './backlog.js';
 import { checkTrigger } from './check.js';
@@ -46,14 +47,16 @@ function checkQueue(name: string, queue: string, all: readonly StoredTrigger[], 
     );
 }
 
+type Caller = Partial<Pick<CallerContext, 'tenant' | 'ownerOfNew'>>;
+
 /** Rules that start work, as `client.triggers`. See docs/guides/webhooks.md. */
 export class Triggers {
   readonly #instance: TriggerHost;
   readonly #identity: string;
-  readonly #caller: Owned;
+  readonly #caller: Caller;
 
   /** Use client.triggers. */
-  constructor(instance: TriggerHost, identity: string, caller: Owned = {}) {
+  constructor(instance: TriggerHost, identity: string, caller: Caller = {}) {
     this.#caller = caller;
     this.#instance = instance;
     this.#identity = identity;
@@ -71,7 +74,7 @@ export class Triggers {
     const isLocal = isLoopback(config.MUSTER_API_HOST);
     const given = checkTrigger(spec, config, isLocal);
     const name = await this.#storedName(given.name);
-    const task = { ...given.task, ...ownedBy(given.task.tenant ?? this.#caller.tenant) };
+    const task = { ...given.task, ...ownedBy(given.task.tenant ?? this.#caller.ownerOfNew) };
     const checked = { ...given, name, task } as CheckedTrigger;
     for (;;) {
       const all = await ports.triggers.list();

@@ -51,9 +51,11 @@ function valuesAt(value: unknown, path: Path): readonly unknown[] {
 
 const isSet = (value: unknown): boolean => value !== undefined && value !== null;
 
-function holds({ not, paths, compared, method }: Clause, scope: Scope): boolean {
+function holds({ not, paths, fallback, compared, method }: Clause, scope: Scope): boolean {
   const path = paths.find((one) => isSet(valueAt(scope, one)) || valuesAt(scope, one).some(isSet)) ?? paths[0]!;
-  const [whole, values] = [valueAt(scope, path), valuesAt(scope, path)];
+  const found = valuesAt(scope, path);
+  const usesFallback = fallback !== undefined && !isSet(valueAt(scope, path)) && !found.some(isSet);
+  const [whole, values] = usesFallback ? [fallback.value, [fallback.value]] : [valueAt(scope, path), found];
   if (compared === undefined) return (isSet(whole) ? TRUTH.isTrue(whole) : values.some(TRUTH.isTrue)) !== not;
   const { isEqual, with: wanted } = compared;
   let isFound: boolean;

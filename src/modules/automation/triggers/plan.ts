@@ -2,7 +2,7 @@
 
 import { EVENT_NAMES } from '../../../app/catalog.js';
 import { isGarbled } from '../../../base/bus/codec.js';
-import { PROPERTIES } from '../../../base/bus/original.js';
+import { PROPERTIES, ROUNDED } from '../../../base/bus/original.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { limitKey, show } from '../../../base/names.js';
 import { mapValues } from '../../../base/objects.js';
@@ -105,7 +105,12 @@ export function scopeOf({ id, type, event, message }: Arrival): Scope {
 
 /** The first template without a value. Unrelated events would share a name that lacks a part. */
 const emptyIn = (template: string, scope: Scope): string | undefined =>
-  [...expressionsIn(template)].map((text) => `\${${text}}`).find((one) => textOf(fill(one, scope)) === '');
+  [...expressionsIn(template)]
+    .map((text) => `\${${text}}`)
+    .find((one) => textOf(fill(one, scope)) === '' || isRounded(one, scope));
+
+const isRounded = (template: string, scope: Scope): boolean =>
+  template.includes('delivery') && textOf(fill(template, scope)).includes(ROUNDED);
 
 /** A hint at the field that the first missing segment of a template's path resembles. */
 function nearestField(template: string, scope: Scope): string {
@@ -120,9 +125,36 @@ export function nameOf(template: string, field: string, scope: Scope): string {
   // Version 0.1 stored any text as the name of a lock.
   if (![...expressionsIn(template)].every((text) => isReadable(parseExpression(text)))) return template;
   const empty = emptyIn(template, scope);
-  if (empty !== undefined)
-    throw InvalidInput('The task', `${field}: the event has no value for ${show(empty)}${nearestField(empty, scope)}`);
+  if (empty !== undefined) throw noValue(field, empty, scope);
   return textOf(fill(template, scope));
+}
+
+function noValue(field: string, template: string, scope: Scope, next = ''): Error {
+  const why = isRounded(template, scope)
+    ? `${show(template)} has an integer above 2^53, which cannot be read exactly; publish it as a string`
+    : `the event has no value for ${show(template)}${nearestField(template, scope)}${next}`;
+  return InvalidInput('The task', `${field}: ${why}`);
+}
+
+/** A null on the way is the sender's statement that there is no value. The names of properties are checked earlier. */
+function isAbsent(path: Path, scope: Scope): boolean {
+  if (path[0] === 'delivery' && path[1] !== 'headers' && path[1] !== 'cloudevent') return false;
+  const end = path.findIndex((_, i) => (valueAt(scope, path.slice(0, i + 1)) ?? null) === null);
+  return end >= 0 && valueAt(scope, path.slice(0, end + 1)) === undefined;
+}
+
+/** Throws INVALID_INPUT if a template reads a field that the delivery lacks, since the path may be misspelled. */
+export function requireValues(templates: unknown, field: string, scope: Scope): void {
+  for (const text of expressionsIn(templates)) {
+    const { paths, fallback, compared, not } = parseExpression(text)!;
+    const isMissing =
+      !not &&
+      (fallback ?? compared) === undefined &&
+      paths.every((path) => path[0] !== 'outcome' && isAbsent(path, scope));
+    const template = `\${${text}}`;
+    if (isMissing || isRounded(template, scope))
+      throw noValue(field, template, scope, `; if the field is optional, write \${${text} ?? null}`);
+  }
 }
 
 /** A message with its id: the value of `when.id`, or else its `message_id`. It has none if that is missing or binary. */
@@ -191,6 +223,7 @@ export function workOf(trigger: EventTrigger, arrival: Arrival): Work {
         'its Celery task has an eta or expires, which a trigger with `send` cannot apply',
       );
     const { data = WHOLE_EVENT, labels, ...names } = send;
+    requireValues([data, labels], 'send', scope);
     const to = {
       ...mapValues(names, (name, field) => nameOf(name, field, scope)),
       ...(labels && { labels: texts(labels) }),
@@ -199,6 +232,8 @@ export function workOf(trigger: EventTrigger, arrival: Arrival): Work {
     };
     return { action: 'send', send: validate(recipient, to, 'The recipient') };
   }
+  requireValues(task.parameters, 'parameters', scope);
+  requireValues(task.labels, 'labels', scope);
   const input = fill(task.parameters === undefined ? WHOLE_EVENT : task.parameters, scope);
   // A constant unique key asks for one task for all events, which therefore belongs to none of their tenants.
   const isSingleton = given.unique !== undefined && !given.unique.key.includes('${');

@@ -12,7 +12,7 @@ import type { RenderReply } from '../../../core/queue/replies/sender.js';
 import { expressionsIn, fill, parseExpression, type Scope, textOf, valueAt } from '../patterns/template.js';
 import { isJsonType } from './body.js';
 import type { EventTrigger } from './contract.js';
-import { type Arrival, nameOf, scopeOf } from './plan.js';
+import { type Arrival, nameOf, requireValues, scopeOf } from './plan.js';
 import type { TriggerHost } from './ports.js';
 
 type Traced = Arrival & { readonly traceparent?: string | undefined };
@@ -34,6 +34,7 @@ export async function replyFor(
   if (named === '') return undefined;
   const destination = validate(shortString, named, 'The destination of the reply');
   await requireDestination(instance, destination);
+  requireValues(body, 'reply.body', scope);
   const ids = [fill(correlation, scope), properties?.correlation_id, arrival.id].map(textOf);
   const request = grantedRequest(destination, {
     correlationId: ids.find((id) => id !== '' && !isGarbled(id) && Buffer.byteLength(id) <= 255),

@@ -188,7 +188,7 @@ export class Sessions {
   }
 
   #ownerNamed(given: string | undefined): Owned {
-    if (given === undefined) return this.#deps.callerContext;
+    if (given === undefined) return { tenant: this.#deps.callerContext.ownerOfNew };
     const tenant = validate(limitKey, given, 'The tenant');
     if ((this.#deps.callerContext.tenant ?? tenant) !== tenant)
       throw InvalidInput('The tenant', "the work of one tenant cannot start a session of another; omit 'tenant'");

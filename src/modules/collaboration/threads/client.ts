@@ -9,7 +9,7 @@ import { MAX_PARTICIPANTS, readMessageId, toMessageId } from '../../../base/name
 import { readList } from '../../../base/read-list.js';
 import { checkFilter, checkOptions, type NamesOf } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
-import type { CallerContext } from '../../../core/context/caller-context.js';
+import type { CallerContext, ListenerContext } from '../../../core/context/caller-context.js';
 import { marked } from '../../../core/policies/untrusted/marked.js';
 import { idOfKey } from '../../../core/queue/submit/prepare.js';
 import { ownedBy, requireOwn } from '../../../core/queue/submit/tenant-names.js';
@@ -141,7 +141,7 @@ export class Threads {
     const participants = [...new Set([by, ...spec.with])];
     const { subject, task, ticket, type, metadata } = spec;
     const digest = key === undefined ? undefined : digestOf(spec);
-    const { tenant, mark } = this.#deps.callerContext;
+    const { ownerOfNew: tenant, mark } = this.#deps.callerContext;
     const thread = { id, participants, subject, task, ticket, type, metadata, tenant, digest };
     const outcome = await ports.threads.open({ ...thread, ...marked(mark) });
     if (outcome === 'conflict') throw IdempotencyConflict(key ?? id);
@@ -185,19 +185,21 @@ export class Threads {
    * time. If the handler throws, the message is redelivered after 30 seconds. A message stays unread until `read()` is
    * called.
    */
-  async listen(handler: (message: Message) => void | Promise<void>): Promise<{ cancel(): void }> {
+  async listen(
+    handler: (message: Message, context: ListenerContext) => void | Promise<void>,
+  ): Promise<{ cancel(): void }> {
     const { identity, callerContext } = this.#deps;
-    const deliver = callerContext.listener((record: MessageRecord) => {
+    const deliver = callerContext.listener((record: MessageRecord, context) => {
       const input = this.#message(record);
       const describe = (): HandlerCall => ({
         kind: 'message',
         name: input.thread,
         id: input.id,
         attempt: 1,
-        tenant: callerContext.tenant,
+        tenant: context.tenant,
         input,
       });
-      return throughMiddleware(this.#instance.ports.middleware, describe, () => handler(input));
+      return throughMiddleware(this.#instance.ports.middleware, describe, () => handler(input, context));
     });
     return this.#instance.listeners.listen(deliver, (counted) => new Inbox(this.#instance, identity, counted));
   }

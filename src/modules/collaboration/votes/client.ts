@@ -16,7 +16,7 @@ import { isoTime } from '../../../base/time/clock.js';
 import { checkFilter, checkOptions, type NamesOf } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { LimitedAwait, WaitOptions } from '../../../base/waiting.js';
-import type { CallerContext } from '../../../core/context/caller-context.js';
+import type { CallerContext, ListenerContext } from '../../../core/context/caller-context.js';
 import { marked } from '../../../core/policies/untrusted/marked.js';
 import {
   type BallotSpec,
@@ -99,7 +99,7 @@ export class Votes {
     const outcome = await ports.votes.open({
       id,
       question: spec.question,
-      ...ownedBy(this.#deps.callerContext.tenant),
+      ...ownedBy(this.#deps.callerContext.ownerOfNew),
       voters,
       quorum,
       ...terms,
@@ -185,11 +185,11 @@ export class Votes {
    * handler returns, if any. If the handler throws, it is called again after 30 seconds.
    */
   async answer(
-    handler: (vote: Vote) => BallotSpec | undefined | Promise<BallotSpec | undefined>,
+    handler: (vote: Vote, context: ListenerContext) => BallotSpec | undefined | Promise<BallotSpec | undefined>,
   ): Promise<{ cancel(): void }> {
-    const ask = this.#deps.callerContext.listener(async (vote: StoredVote) => {
+    const ask = this.#deps.callerContext.listener(async (vote: StoredVote, context) => {
       const input = toVote(vote);
-      const { tenant } = this.#deps.callerContext;
+      const { tenant } = context;
       const describe = (): HandlerCall => ({
         kind: 'vote',
         name: input.question,
@@ -198,7 +198,7 @@ export class Votes {
         tenant,
         input,
       });
-      const ballot = await throughMiddleware(this.#instance.ports.middleware, describe, () => handler(input));
+      const ballot = await throughMiddleware(this.#instance.ports.middleware, describe, () => handler(input, context));
       if (ballot === undefined) return;
       await this.cast(vote, ballot).catch((error) => {
         // The other voters decided the vote in the meantime.

@@ -1,4 +1,5 @@
 // Decides which capabilities are exposed, who owns a task, and what its owner is told.
+import { PUBLIC_CODE } from '../../../base/errors/record.js';
 import { digestOf } from '../../../base/json/digest.js';
 import type { Amounts } from '../../../core/policies/budgets/contract.js';
 import { fittingAgents } from '../../../core/policies/releases/fitting.js';
@@ -8,6 +9,7 @@ import {
   type Detail,
   exposure,
   GUEST_BUDGET,
+  GUEST_PREFIX,
   NO_CALLER,
   PROTOCOL_LABEL,
   type Protocol,
@@ -68,11 +70,8 @@ export function isOwnedBy({ labels, parent, untrusted }: Task, caller: string, p
 
 /** The tenant and limit key of a caller's tasks, such as 'guest:key:a1b2'. A name that does not fit is hashed. */
 export function guestKey(caller: string): string {
-  return `guest:${/^\w+:[\w.-]{1,48}$/.test(caller) ? caller : digestOf(caller).replace(/\W/g, '').slice(0, 32)}`;
+  return `${GUEST_PREFIX}${/^\w+:[\w.-]{1,48}$/.test(caller) ? caller : digestOf(caller).replace(/\W/g, '').slice(0, 32)}`;
 }
-
-/** A handler marks an error as meant for the caller by giving it a code with this prefix. */
-const PUBLIC = 'PUBLIC_';
 
 const CANNOT_ASK =
   'The tool needs to ask its caller a question, which is not possible over MCP. ' +
@@ -91,5 +90,5 @@ export function publicError(task: Task, called = task.capability): { code: strin
     return { code, message: CANNOT_ASK };
   const ownInputs = [`The input of '${called}'`, "The answer to 'caller:"];
   const isOwnInput = code === 'INVALID_INPUT' && ownInputs.some((start) => message.startsWith(start));
-  return { code, message: isOwnInput || code.startsWith(PUBLIC) ? message : 'The task failed.' };
+  return { code, message: isOwnInput || code.startsWith(PUBLIC_CODE) ? message : 'The task failed.' };
 }

@@ -11,7 +11,7 @@ import { isStoreUnavailable } from '../../../core/journal/record.js';
 import { requireAccess } from '../../../core/permissions.js';
 import { type Amounts, amounts } from '../../../core/policies/budgets/contract.js';
 import { ANY_PROCESS, restoreTenantUsage } from '../../../core/policies/budgets/restore-tenant.js';
-import { checkSpelling } from '../../../core/policies/budgets/tasks/unknown-tenants.js';
+import { misspelling } from '../../../core/policies/budgets/tasks/unknown-tenants.js';
 import { periodOf } from '../../../core/policies/budgets/tenant.js';
 import { checkUnits } from '../../../core/policies/costs/units.js';
 import { type LimitOptions, Limits } from '../../../core/policies/limits/client.js';
@@ -56,7 +56,8 @@ export class Tenants {
     const { name, budget, per, on_budget_spent, concurrency, rate, burst } = wanted;
     const limit = checkLimit(name, { concurrency, rate, burst });
     checkUnits(budget);
-    await checkSpelling(this.#instance.ports, name);
+    const misspelled = await misspelling(this.#instance.ports, name);
+    if (misspelled !== undefined) throw misspelled.error;
     const created_at = new Date(clock.now()).toISOString();
     const fresh: TenantRecord = { name, budget, per, on_budget_spent, created_at, created_by: by };
     await this.#countUsage(fresh);

@@ -67,9 +67,9 @@ describe('the fields of an input', () => {
   it('give way to a stated label, and to the input or submission of a descendant', async () => {
     const plain = capability('plain').handle((_, { labels }) => labels);
     const all = capability('all', { labelFields: ['repo'] }).handle(async (_, { subtask }) => [
-      await subtask('a', plain, {}),
-      await subtask('b', scan, { repo: 'docs' }),
-      await subtask('c', plain, {}, { labels: { repo: 'site' } }),
+      await subtask('a', 'plain', {}),
+      await subtask('b', 'scan', { repo: 'docs' }),
+      await subtask('c', 'plain', {}, { labels: { repo: 'site' } }),
     ]);
     await offer(scan, plain, all);
     expect(await result(await start('all', { repo: 'mono' }))).toEqual(
@@ -102,8 +102,8 @@ describe('the fields of an input', () => {
   });
 
   it('follow an edit', async () => {
-    const check = capability('check', { labelFields: ['repo'] }).handle(({ repo }: any) => {
-      if (repo !== 'ledger') throw final('no such repository');
+    const check = capability('check', { labelFields: ['repo'] }).handle((input) => {
+      if ((input as { repo: string }).repo !== 'ledger') throw final('no such repository');
     });
     await offer(check);
     const id = await start('check', { repo: 'ledgr' });
@@ -126,10 +126,10 @@ describe('a handler', () => {
   it('labels its task, its run, its costs and its later subtasks', async () => {
     const leaf = capability('leaf').handle((_, { labels }) => labels);
     const find = capability('find').handle(async (_, { addLabels, client, spend }) => {
-      const before = await client.result(await client.submit(leaf, { n: 1 }));
+      const before = await client.result(await client.submit('leaf', { n: 1 }));
       await Promise.all([addLabels({ customer: 'Acme' }), addLabels({ plan: 'gold' })]);
       await spend({ usd: 2 });
-      return [before, await client.result(await client.submit(leaf, { n: 2 }))];
+      return [before, await client.result(await client.submit('leaf', { n: 2 }))];
     });
     await offer(leaf, find);
     await publish('muster.submit', 'run', { id: 'r', tasks: [{ capability: 'find' }] });
@@ -158,7 +158,7 @@ describe('a handler', () => {
     const order = workflow('order', async (_, flow) => {
       await flow.step('find', () => flow.context.addLabels({ customer: 'Acme' }));
       await flow.sleep('wait', 60_000);
-      return flow.task('scan', scan, {});
+      return flow.task('scan', 'scan', {});
     });
     await offer(order, scan);
     expect(await result(await start('order'))).toMatchObject({ customer: 'Acme' });
@@ -185,8 +185,8 @@ describe('filters', () => {
   it('select the dead descendants and the approvals of a source id', async () => {
     const ask = capability('ask').handle((_, { approval }) => approval('go', { question: 'Go?' }));
     const top = capability('top').handle(async (_, { client }) => [
-      (await client.submit(fail, {})).id,
-      (await client.submit(ask, {})).id,
+      (await client.submit('fail', {})).id,
+      (await client.submit('ask', {})).id,
     ]);
     await offer(fail, ask, top);
     const [dead, asking] = (await result(

@@ -165,9 +165,9 @@ class MusterDurability(BaseDurabilityCapability[Any]):
     the RunContext if a task runs the agent more than once. Without it, the first request and `deps` identify the run.
 
     `name` numbers the conversations of this agent separately, as 'model <name> 1'. `retry` overrides the task's retry
-    policy for model calls. `emit` says whether answers and tool results go to the task's stream; by default, only those
-    of streamed runs do. `prices` are in USD per million tokens, by model name. `approvals` has the terms of the
-    approvals of each tool. `models` registers further models that a run may select.
+    policy for model calls. With `emit`, answers and tool results go to the task's stream, before any output validator
+    sees them. `prices` are in USD per million tokens, by model name. `approvals` has the terms of the approvals of each
+    tool. `models` registers further models that a run may select.
     """
 
     engine_spec: ClassVar[DurabilityEngineSpec] = DurabilityEngineSpec(
@@ -187,7 +187,7 @@ class MusterDurability(BaseDurabilityCapability[Any]):
         key: str | Callable[[RunContext[Any]], str] | None = None,
         name: str | None = None,
         retry: Retry | None = None,
-        emit: bool | None = None,
+        emit: bool = False,
         prices: Prices | None = None,
         approvals: Mapping[str, ApprovalTerms] | None = None,
         models: Mapping[str, Model] | None = None,
@@ -323,7 +323,7 @@ class MusterDurability(BaseDurabilityCapability[Any]):
     @property
     def has_wrap_run_event_stream(self) -> bool:
         """Makes run() stream its requests."""
-        return self._options.emit is True and self.in_durable_context
+        return self._options.emit and self.in_durable_context
 
     def wrap_run_event_stream(
         self, ctx: RunContext[Any], *, stream: AsyncIterable[AgentStreamEvent]
@@ -334,5 +334,5 @@ class MusterDurability(BaseDurabilityCapability[Any]):
     async def _emit(self, ctx: RunContext[Any], events: AsyncIterable[AgentStreamEvent]) -> None:
         """Runs in the step of a streamed request."""
         steps = current_steps()
-        if steps is not None and self._options.emit is not False:
+        if steps is not None and self._options.emit:
             await emit_text(steps.attempt, events)

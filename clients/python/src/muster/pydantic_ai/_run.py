@@ -66,7 +66,7 @@ class ApprovalTerms(TypedDict, total=False):
 @dataclass(frozen=True)
 class Options:
     retry: Retry | None
-    emit: bool | None
+    emit: bool
     approvals: Mapping[str, ApprovalTerms]
     prices: Prices | None
 
@@ -184,7 +184,7 @@ class Run:
             tool.name: tool.parameters_json_schema.get("properties", {}) for tool in parameters.function_tools
         }
         position, told = self._position, "" if instructions == self._instructions else instructions
-        emits = is_streamed and self._options.emit is not False
+        emits = is_streamed and self._options.emit
 
         key = self._start.keyed and {"keyed": self._start.keyed, "uses": self._start.uses}
         named = present(identity=key, label=self._start.key[:80].encode(errors="replace").decode() or None)

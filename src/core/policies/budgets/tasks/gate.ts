@@ -11,7 +11,7 @@ import { isSpent, spentError, suspends } from '../rules.js';
 import type { StoredBudget } from '../store.js';
 import { showInStream } from './notice.js';
 import { awaitAnswer, type BudgetedAttempt } from './question.js';
-import { misspelling, warnIfUnknown } from './unknown-tenants.js';
+import { refusalOfUncreated } from './unknown-tenants.js';
 
 /** The part of admitAttempt() for one of the attempt's budgetsOf(). Safe to repeat. */
 export async function admitUnderBudget(
@@ -30,9 +30,11 @@ export async function admitUnderBudget(
         state: budget.refused === undefined ? 'raised' : 'refused',
       });
     if (budget?.tenant?.isCreated === false) {
-      const error = await misspelling(instance.ports, budget.tenant.name);
-      if (error === undefined) warnIfUnknown(instance, id, budget.tenant.name);
-      else if (!(await isUnderWay(instance, id, lineage))) return { end: failedWith(error, { retryable: false }) };
+      const refusal = await refusalOfUncreated(instance.ports, budget.tenant.name);
+      if (refusal !== undefined && !(await isUnderWay(instance, attempt, lineage))) {
+        instance.emitter.emit('tenant.unknown', { tenant: budget.tenant.name, alike: refusal.alike, task: id });
+        return { end: failedWith(refusal.error, { retryable: false }) };
+      }
     }
     if (budget === undefined || !isSpent(budget)) return { budget };
     if (await isCompensating(instance, id, lineage, budget.tenant !== undefined)) return { budget: undefined };
@@ -51,10 +53,11 @@ export async function admitUnderBudget(
   }
 }
 
-/** Whether the task has recorded steps or undoes some. Ending it would leave effects half done. */
-async function isUnderWay(instance: CoreInstance, id: string, lineage: Lineage): Promise<boolean> {
-  const history = await instance.ports.workflows.find(id);
-  return (history?.token ?? 0) > 0 || isCompensating(instance, id, lineage, true);
+/** Whether the task has recorded steps, undoes some, or is part of such work. Ending it would leave effects half done. */
+async function isUnderWay(instance: CoreInstance, { id, tenant }: BudgetedAttempt, lineage: Lineage): Promise<boolean> {
+  const { workflows, tasks } = instance.ports;
+  if (lineage.parent !== undefined && (await tasks.find(lineage.parent))?.tenant === tenant) return true;
+  return ((await workflows.find(id))?.token ?? 0) > 0 || isCompensating(instance, id, lineage, true);
 }
 
 /** Call when a budget stops a task. For a tenant's budget, the first call makes that known. */

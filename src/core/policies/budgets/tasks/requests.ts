@@ -4,7 +4,7 @@ import type { CoreInstance } from '../../../instance.js';
 import type { Sponsor } from '../../../messaging/requests/chain.js';
 import { dayOf, type Spender, spenderOf } from '../../costs/rules.js';
 import type { BudgetedAttempt } from './question.js';
-import { checkSpelling } from './unknown-tenants.js';
+import { requireCreated } from './unknown-tenants.js';
 
 /** How long after the timeout of a request its handler may still report usage. */
 const GRACE_MS = 10_000;
@@ -25,8 +25,8 @@ export interface RequestAccount {
 /** The task for which the request was sent pays. Other requests share one root per day, tenant and action. */
 export async function accountOfRequest({ ports }: CoreInstance, request: ServedRequest): Promise<RequestAccount> {
   const { payer, tenant, action, deadline } = request;
-  if (tenant !== undefined && (await ports.tenants.find(tenant)) === undefined) await checkSpelling(ports, tenant);
   const task = payer === undefined ? undefined : await ports.tasks.find(payer);
+  if (tenant !== undefined && task?.tenant !== tenant) await requireCreated(ports, tenant);
   const shared = `requests-${hash('sha256', JSON.stringify([dayOf(deadline), tenant, action]), 'hex').slice(0, 24)}`;
   const spender =
     task !== undefined && task.tenant === tenant

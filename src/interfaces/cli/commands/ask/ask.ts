@@ -25,7 +25,7 @@ export const ask: Action = async (output, [request], options) => {
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
   const isInteractive = process.stdin.isTTY === true && process.stderr.isTTY === true;
   const approver: Approver = options.yes === true ? 'flag' : isInteractive ? 'prompt' : 'others';
-  return withStartingClient(output, options, async (client) => {
+  return withStartingClient(options, async (client) => {
     const id = await start(client);
     output.note(`workflow ${id} (continues if you interrupt this command; 'muster workflow cancel ${id}' stops it)`);
     const outcome = await withTimeout(client, timeoutMs, new Follower(output, client, id, approver).follow());

@@ -29,7 +29,7 @@ async function uncapped(stores: Stores, now: number): Promise<Finding[]> {
   return [
     ...note(
       unknown,
-      'tenants that have spent, but were never created and have no budget',
+      'tenants that have spent, but were never created, so that their new tasks are refused',
       "correct the name, or run 'muster tenant create'",
     ),
     ...note(

@@ -91,7 +91,7 @@ export async function startPattern(
   const input = checkedInput(pattern, passed);
   const root = rootOptions(readRootOptions(options));
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
-  return withStartingClient(output, options, async (client) => {
+  return withStartingClient(options, async (client) => {
     const { id } = await client.submit(RUN_PATTERN, { pattern, input }, root);
     await warnIfNoAgent(output, client, [RUN_PATTERN, ...capabilitiesOf(pattern)], {
       [RUN_PATTERN]: "'muster up --agents' starts such an agent, or add patterns() to your own agent's capabilities",

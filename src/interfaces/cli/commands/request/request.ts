@@ -13,7 +13,7 @@ export async function request(output: Output, words: Args, options: Options): Pr
   const named = text(options, 'strategy');
   const strategy = named === undefined ? {} : { strategy: readAs(z.enum(STRATEGIES), named, '--strategy') };
   const input = readInputOnce(words[2], text(options, 'input'));
-  return withStartingClient(output, options, async (client) => {
+  return withStartingClient(options, async (client) => {
     const reply = await client.request(target, action, input, { timeoutMs, ...strategy });
     output.result(reply ?? null, () =>
       typeof reply === 'string' ? reply : JSON.stringify(reply ?? null, undefined, 2),

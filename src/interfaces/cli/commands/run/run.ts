@@ -25,7 +25,7 @@ export async function run(output: Output, [file]: Args, options: Options): Promi
   for (const note of notes) output.note(note);
   if ('pattern' in spec) return (await import('../pattern/pattern.js')).startPattern(output, spec, {}, options);
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
-  return withStartingClient(output, options, async (client) => {
+  return withStartingClient(options, async (client) => {
     const accepted = await client.run(spec);
     if (accepted.deduplicated) output.note(`Nothing was stored, since run ${accepted.id} has this unique key.`);
     await warnIfNoAgent(

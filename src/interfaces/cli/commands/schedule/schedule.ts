@@ -42,7 +42,7 @@ export async function scheduleAdd(output: Output, words: Args, options: Options)
   // Validate before connecting, so that invalid options fail immediately.
   const spec = readSchedule(nameOf(words), options);
   return withClient(async (client) => {
-    await checkStart(output, options, client);
+    await checkStart(options, client);
     const added = await perform(options.replace === true ? putSchedule : addSchedule, cliCaller(client), spec);
     await warnIfNoAgent(output, client, [added.task.capability]);
     output.redactedResult(

@@ -39,7 +39,7 @@ export async function submit(output: Output, [word, given]: Args, options: Optio
   const how = readOptions(options);
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '5m', '--wait-timeout');
   const input = readInputOnce(given, text(options, 'input'));
-  return withStartingClient(output, options, async (client) => {
+  return withStartingClient(options, async (client) => {
     const { id, deduplicated } = await client.submit(capability, input, how);
     const replaced = options.debounce === undefined ? '' : ' Its input was replaced.';
     if (deduplicated) output.note(`No new task was stored, since task ${id} has this unique key.${replaced}`);

@@ -23,7 +23,7 @@ import { withStartingClient } from '../../runtime/starting.js';
 export async function threadOpen(output: Output, [subject]: Args, options: Options): Promise<void> {
   const about = { task: text(options, 'task'), ticket: text(options, 'ticket') };
   const given = checked(openThread, { subject, with: options.with, ...about }, 'The thread');
-  return withStartingClient(output, options, async (client) => {
+  return withStartingClient(options, async (client) => {
     const caller = cliCaller(client, text(options, 'idempotencyKey'));
     const thread = await perform(openThread, caller, given);
     output.result(thread, () => thread.id);

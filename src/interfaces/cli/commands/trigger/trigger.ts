@@ -65,7 +65,7 @@ export async function triggerSet(output: Output, [name]: Args, options: Options)
   // Validate before connecting, so that invalid options fail immediately.
   const given = checked(setTrigger, spec, 'The trigger');
   return withClient(async (client) => {
-    await checkStart(output, options, client);
+    await checkStart(options, client);
     const trigger = await perform(setTrigger, cliCaller(client), given);
     await warnIfNoAgent(output, client, [trigger.task.capability]);
     const receives = 'queue' in trigger.when ? 'no messages yet' : 'no events until a manager runs';

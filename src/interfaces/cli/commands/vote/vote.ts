@@ -26,7 +26,7 @@ export async function voteOpen(output: Output, words: Args, options: Options): P
     },
     'The vote',
   );
-  return withStartingClient(output, options, async (client) => {
+  return withStartingClient(options, async (client) => {
     const caller = cliCaller(client, text(options, 'idempotencyKey'));
     const vote = await perform(openVote, caller, given);
     if (options.wait !== true) {

@@ -47,7 +47,7 @@ export async function workflowStart(output: Output, [word, given]: Args, options
   const idempotencyKey = text(options, 'idempotencyKey');
   const root = readRootOptions(options);
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '1h', '--wait-timeout');
-  return withStartingClient(output, options, async (client) => {
+  return withStartingClient(options, async (client) => {
     const caller = cliCaller(client, idempotencyKey || undefined);
     const started = await perform(startWorkflow, caller, {
       type,

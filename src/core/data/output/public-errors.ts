@@ -1,0 +1,75 @@
+// What somebody outside the fleet learns of an error. Its message may quote a query, a host or another customer's data.
+//
+// Invariant: an outsider gets the code of an error, and its message only if the code or the message is meant for callers.
+import { PUBLIC_CODE } from '../../../base/errors/record.js';
+import { isRecord } from '../../../base/is-record.js';
+import { mapValues } from '../../../base/objects.js';
+
+const UNAVAILABLE = 'The service is unavailable at the moment. Try again later.';
+const MESSAGES_FOR_USERS: ReadonlyMap<unknown, string> = new Map([
+  ['BUDGET_SPENT', 'The usage limit has been reached.'],
+  ['BUDGET_RESERVED', 'Other requests are using the rest of the usage limit. Try again later.'],
+  ['MODEL_CALL_FAILED', 'The model could not answer. Try again later.'],
+  ['MODEL_TIMED_OUT', 'The model took too long to answer. Try again.'],
+  [
+    'MESSAGES_REFUSED',
+    'The model refused this request. Write again to continue without this message. Earlier files and messages may be left out too.',
+  ],
+  ['WORK_NOT_REPEATABLE', 'Part of this request has already been carried out. Write a new message to continue.'],
+  ['OUTPUT_TOO_LARGE', 'The answer is too long.'],
+  ['CIRCUIT_OPEN', UNAVAILABLE],
+  ['STORE_UNAVAILABLE', UNAVAILABLE],
+]);
+
+const FAILED = 'The task failed.';
+export const messageForUser = (code: string | undefined, otherwise = FAILED): string =>
+  MESSAGES_FOR_USERS.get(code) ?? otherwise;
+
+function messageForTenant(code: string, message: unknown): string {
+  const isOwnInput = code === 'INVALID_INPUT' && String(message).startsWith("The input of '");
+  // The reason of a cancellation, skip or refusal is addressed to the owner of the task.
+  const isDecision = ['CANCELLED', 'SKIPPED', 'REFUSED'].includes(code);
+  return isOwnInput || isDecision || code.startsWith(PUBLIC_CODE) ? String(message) : messageForUser(code);
+}
+
+/** The fields that hold a program's own values, in which a field named `error` is data. */
+const PAYLOADS: ReadonlySet<string> = new Set(
+  'parameters input output result data value state initialState labels metadata schema'.split(' '),
+);
+const ERRORS: ReadonlySet<string> = new Set(['error', 'last_error', 'errorText']);
+/** What agents note about their own code. */
+const NOTES: ReadonlySet<string> = new Set(['tool_errors', 'warnings', 'logs']);
+
+/** A copy of stored records, or of a response, as the credentials of a tenant see it. */
+export function withPublicErrors<T>(value: T): T {
+  if (Array.isArray(value)) return value.map(withPublicErrors) as T;
+  if (value instanceof Map) return new Map([...value].map(([key, item]) => [key, withPublicErrors(item)])) as T;
+  if (!isPlain(value)) return value;
+  const { code, message, fingerprint } = value;
+  const isGroup = typeof code === 'string' && typeof fingerprint === 'string' && message !== undefined;
+  const shown = mapValues(value, (inner, name) => {
+    if (PAYLOADS.has(name)) return inner;
+    // A step's record of the exception itself.
+    if (name === 'thrown') return undefined;
+    if (NOTES.has(name) && Array.isArray(inner)) return [];
+    return ERRORS.has(name) ? publicError(inner) : withPublicErrors(inner);
+  });
+  return (
+    isGroup
+      ? { ...shown, message: messageForTenant(code, message), ...('messages' in value && { messages: [] }) }
+      : shown
+  ) as T;
+}
+
+/** Other modules add fields to an error, such as its origin in a tree. */
+function publicError(error: unknown): unknown {
+  if (typeof error === 'string') return error && FAILED;
+  if (!isRecord(error)) return error;
+  const { code = 'ERROR', message, ...rest } = error;
+  const flags = Object.entries(rest).filter(([, value]) => ['boolean', 'number'].includes(typeof value));
+  return { ...Object.fromEntries(flags), code, message: messageForTenant(String(code), message) };
+}
+
+/** Records may come from another realm, so the prototype is not compared. */
+const isPlain = (value: unknown): value is Record<string, unknown> =>
+  isRecord(value) && Object.getPrototypeOf(Object.getPrototypeOf(value) ?? {}) === null;

@@ -1,0 +1,101 @@
+// Work gets its tenant only from an argument or a bound client, and a tenant does not run without its budget.
+import { capability, type ListenerContext, workflow } from 'muster';
+import { delay, offer, outcome, result, start, useManualWorld, world } from '../../../core/worker/manual-workflows.js';
+
+useManualWorld();
+
+const invoices: string[] = [];
+const invoice = capability('invoice').handle((input, { tenant }) => void invoices.push(`${input} as ${tenant}`));
+
+describe('listeners that share a queue', () => {
+  /** Like a limiter, it runs each job in the asynchronous context of the first. */
+  async function withSharedQueue(job: (name: string, context: ListenerContext) => Promise<unknown>) {
+    invoices.length = 0;
+    await offer(invoice);
+    const jobs: (() => Promise<void>)[] = [];
+    const errors: string[] = [];
+    const listener = async ({ data }: { data?: unknown }, context: ListenerContext) => {
+      jobs.push(() =>
+        job(String(data), context).then(
+          () => undefined,
+          (error) => void errors.push(error.message),
+        ),
+      );
+      const isFirst = jobs.length === 1;
+      await delay(100);
+      if (isFirst) for (const each of jobs) await each();
+      await delay(1000);
+    };
+    await world.until(world.client.subscribe('order.paid', listener, { durable: 'billing', concurrency: 5 }));
+    for (const tenant of ['acme', 'bits', undefined]) await world.client.publish('order.paid', `${tenant}`, { tenant });
+    await world.advance(5000);
+    return errors;
+  }
+  const OWN = ['acme as acme', 'bits as bits', 'undefined as undefined'];
+
+  it('keep their tenants with their own clients', async () => {
+    expect(await withSharedQueue((name, { client }) => client.submit('invoice', name))).toEqual([]);
+    expect(invoices.sort()).toEqual(OWN);
+  });
+
+  it('keep them if they name them', async () => {
+    await withSharedQueue(async (name, { tenant }) => tenant && world.client.submit('invoice', name, { tenant }));
+    expect(invoices.sort()).toEqual(OWN.slice(0, 2));
+  });
+
+  it.each<[string, () => Promise<unknown>]>([
+    ['submit', () => world.client.submit('invoice', 'x')],
+    ['publish', () => world.client.publish('invoice.due', {})],
+    ['schedule', () => world.client.schedules.add({ name: 's', cron: '0 0 * * *', task: { capability: 'invoice' } })],
+    ['session', () => world.client.sessions.start('s', { topic: 'x' })],
+    ['thread', () => world.client.threads.open('x', { with: ['bob'] })],
+  ])('are refused a %s with another client', async (_, call) => {
+    expect(await withSharedQueue(call)).toEqual(Array(3).fill(expect.stringContaining('(event, { client })')));
+    expect(invoices).toEqual([]);
+  });
+
+  it('may read with another client', async () => {
+    expect(await withSharedQueue(() => world.client.tasks({}))).toEqual([]);
+  });
+});
+
+it('a listener for events without a tenant may use any client', async () => {
+  invoices.length = 0;
+  await offer(invoice);
+  await world.until(world.client.subscribe('ping', async () => void (await world.client.submit('invoice', 'x'))));
+  await world.client.publish('ping', {});
+  await world.advance(1000);
+  expect(invoices).toEqual(['x as undefined']);
+});
+
+describe('a tenant that was never created', () => {
+  const capped = () => world.until(world.client.tenants.create({ name: 'initech', budget: { usd: 5 } }));
+
+  it('is refused once another has a budget, and runs after it is created', async () => {
+    await offer(invoice);
+    await capped();
+    const id = await start('invoice', 'x', { tenant: 'initech-inc' });
+    expect((await outcome(id)).error?.message).toContain("run 'muster tenant create initech-inc'");
+    await world.until(world.client.tenants.create({ name: 'initech-inc' }));
+    await world.until(world.client.deadLetters.replay({ task: id }));
+    expect(await outcome(id)).toMatchObject({ status: 'completed' });
+  });
+
+  it('runs while no tenant has a budget', async () => {
+    await offer(invoice);
+    await world.until(world.client.tenants.create({ name: 'initech', concurrency: 2 }));
+    expect(await outcome(await start('invoice', 'x', { tenant: 'other' }))).toMatchObject({ status: 'completed' });
+  });
+
+  it('finishes the work that was under way, and work without a tenant runs', async () => {
+    const order = workflow('order', async (_, flow) => {
+      await flow.sleep('wait', 60_000);
+      await flow.task('bill', 'invoice', 'x');
+      return 'billed';
+    });
+    await offer(invoice, order);
+    const id = await start('order', {}, { tenant: 'other' });
+    await capped();
+    expect([await result(id), await result(await start('order'))]).toEqual(['billed', 'billed']);
+  });
+});
