@@ -6,9 +6,13 @@ const { agent, capability, connect, workflow } = require('../../dist/index.js');
 
 const request = workflow('request', async ({ tokenMs = 0, isLive = false }, flow) => {
   const ai = durable(flow);
-  const model = ai.model(scriptedModel(tokenMs), { joinDeltas: true, prices: { scripted: { input: 3, output: 15 } } });
+  const model = ai.model(scriptedModel(tokenMs), {
+    emit: true,
+    joinDeltas: true,
+    prices: { scripted: { input: 3, output: 15 } },
+  });
   const loop = () => toolLoop(model, ai.tools({ read: readTool((line) => flow.context.log.info(line)) }));
-  // Without ai.stream(), readers get each token, but the AI SDK gets each answer in one piece.
+  // With only `emit`, readers get each token, but the AI SDK gets each answer in one piece.
   const answer = await (isLive ? ai.stream(loop) : loop().text);
   await flow.all(
     'check',

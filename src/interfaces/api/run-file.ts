@@ -7,6 +7,7 @@ import { redactPayload } from '../../base/telemetry/redact.js';
 import { isoTime, systemClock } from '../../base/time/clock.js';
 import { type OutputPage, readChunkPage, readLogPage } from '../../core/data/output/pages.js';
 import { polledSource } from '../../core/data/output/polled.js';
+import { withPublicErrors } from '../../core/data/output/public-errors.js';
 import { readBudget } from '../../core/policies/budgets/tasks/client.js';
 import { TaskNotFound } from '../../core/queue/task/errors.js';
 import { pendingTasksOf } from '../../modules/database/outbox/state.js';
@@ -29,19 +30,20 @@ const LIMITS: FileLimits = { nodes: 2000, bytes: 50_000_000 };
 const MAX_PAGES = 10;
 
 /** `id`: a task or run. Rejects with TASK_NOT_FOUND. */
-export async function runFile(stores: StoreReader, id: string, limits = LIMITS, hasLogs = true): Promise<string> {
+export async function runFile(stores: StoreReader, id: string, limits = LIMITS, hidesErrors = false): Promise<string> {
   const execution = await readExecution(stores, id);
   if (execution === undefined) throw TaskNotFound(id);
   const savedAt = isoTime(await stores.now());
   const responses = new Responses(sharingReads(stores), limits.bytes);
-  for (const node of byImportance(execution.nodes, id).slice(0, limits.nodes)) await responses.addNode(node, hasLogs);
+  for (const node of byImportance(execution.nodes, id).slice(0, limits.nodes))
+    await responses.addNode(node, !hidesErrors);
   // The file is meant to be shared.
   const answers = redactPayload({
     [`/api/v1/tasks/${encodeURIComponent(id)}/execution`]: execution,
     [`/api/v1/budgets/${encodeURIComponent(execution.root)}`]: await unlessGone(readBudget(stores, execution.root)),
     ...responses.byPath,
   }) as Saved['answers'];
-  return html({ run: id, savedAt, answers });
+  return html({ run: id, savedAt, answers: hidesErrors ? withPublicErrors(answers) : answers });
 }
 
 /** The requested task, the causes of failures, the other failures, and then the rest in order. */

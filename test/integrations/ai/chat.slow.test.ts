@@ -27,7 +27,7 @@ function chatWith(script: (asked: Asked) => Reply) {
   const route = async (body: string): Promise<Response> => {
     const messages = await validateUIMessages({ messages: JSON.parse(body).messages });
     const task = await fleet.submit(async (ai) => {
-      const model = ai.model(scripted(script));
+      const model = ai.model(scripted(script), { emit: true });
       const loop = { model, tools: ai.tools(tools), stopWhen: stepCountIs(5), onError: () => undefined };
       return streamText({ ...loop, messages: await convertToModelMessages(messages) }).text;
     });

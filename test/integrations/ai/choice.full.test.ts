@@ -110,7 +110,9 @@ describe('escalation', () => {
 
   it('streams only the answer that counts', async () => {
     fleet.server.next('not JSON', '{"score":3}');
-    const { id } = await fleet.run(async (ai) => streamText({ model: both(ai), ...request, output }).output);
+    const { id } = await fleet.run(
+      async (ai) => streamText({ model: both(ai, { emit: true }), ...request, output }).output,
+    );
     expect(await streamedText(id)).toBe('{"score":3}');
   });
 
@@ -166,7 +168,9 @@ describe('fallback', () => {
     { text: 'a b', cutAfter: 1 },
   ])('follows %j', async (reply) => {
     fleet.server.next(reply, 'The other');
-    const { output, records } = await fleet.run(async (ai) => streamText({ model: both(ai), ...request }).text);
+    const { output, records } = await fleet.run(
+      async (ai) => streamText({ model: both(ai, { emit: true }), ...request }).text,
+    );
     expect({ output, records }).toMatchObject({
       output: 'The other',
       records: [{ model: 'large', reason: 'fallback' }],
@@ -306,7 +310,8 @@ describe('the cache', () => {
 
   it('answers an identical call, also streamed and under a small budget, and reports the savings', async () => {
     await fleet.run(cached());
-    const streamed = async (ai: Durable) => streamText({ model: both(ai, { cache: true }), ...request }).text;
+    const streamed = async (ai: Durable) =>
+      streamText({ model: both(ai, { cache: true, emit: true }), ...request }).text;
     expect(await streamedText((await fleet.run(streamed)).id)).toBe('answer 0');
     const hit = await fleet.run(cached(), { budget: { usd: 0.000001 } });
     const saved = { tokens: 15, usd: 0.00002 };

@@ -104,7 +104,10 @@ it('keeps the answer that a person has approved while another node was running',
   const model = scripted(() => `draft ${model.calls.length}`);
   const graph = parallel({
     async mail(_, runtime) {
-      const text = await streamText({ model: durable(contextOf(runtime)!).model(model), prompt: 'draft' }).text;
+      const text = await streamText({
+        model: durable(contextOf(runtime)!).model(model, { emit: true }),
+        prompt: 'draft',
+      }).text;
       interrupt('Send?');
       return { log: [text] };
     },
@@ -130,7 +133,13 @@ it('keeps chunks from once() ahead of those of a finished call', async () => {
     async mail(_, runtime) {
       const context = contextOf(runtime)!;
       await context.once('heading', () => context.emit({ delta: 'heading' }));
-      await streamText({ model: durable(context).model(scripted(() => 'body')), prompt: 'draft' }).text;
+      await streamText({
+        model: durable(context).model(
+          scripted(() => 'body'),
+          { emit: true },
+        ),
+        prompt: 'draft',
+      }).text;
       return { log: [String(interrupt('Send?'))] };
     },
   });
@@ -140,7 +149,10 @@ it('keeps chunks from once() ahead of those of a finished call', async () => {
 it('asks the model again when the retry policy of a node repeats it', async () => {
   const model = scripted(() => `answer ${model.calls.length}`);
   const check: Node = async (_, runtime) => {
-    const { text } = await generateText({ model: durable(contextOf(runtime)!).model(model), prompt: 'draft' });
+    const { text } = await generateText({
+      model: durable(contextOf(runtime)!).model(model, { emit: true }),
+      prompt: 'draft',
+    });
     if (text === 'answer 1') throw new Error('unusable');
     return { log: [text] };
   };

@@ -56,7 +56,10 @@ async function start(code: Code, { subtask = code, settings = {} } = {}): Promis
 
 /** A loop that makes these calls, and then answers. */
 const loop = (ai: Durable, calls: Reply, answer: string, tools: object) => ({
-  model: ai.model(scripted(({ results }) => (results.length === 0 ? calls : answer))),
+  model: ai.model(
+    scripted(({ results }) => (results.length === 0 ? calls : answer)),
+    { emit: true },
+  ),
   tools: tools as ToolSet,
   prompt: answer,
   stopWhen: stepCountIs(5),

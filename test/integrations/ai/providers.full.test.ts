@@ -104,7 +104,13 @@ describe.each(Object.entries(PROVIDERS))('%s', (_, provider) => {
   it('emits a streamed loop once, as a UI message', async () => {
     server.reset(searching);
     const { task, result } = await submit(
-      (ai) => streamText({ model: ai.model(provider()), tools: ai.tools({ search }), stopWhen, prompt: 'Find x' }).text,
+      (ai) =>
+        streamText({
+          model: ai.model(provider(), { emit: true }),
+          tools: ai.tools({ search }),
+          stopWhen,
+          prompt: 'Find x',
+        }).text,
     );
     await result();
     const { parts } = await read(task);
@@ -121,7 +127,9 @@ describe.each(Object.entries(PROVIDERS))('%s', (_, provider) => {
     'retries a stream that breaks with %j, and discards its text',
     async (how) => {
       server.next({ text: 'this is all wrong', ...how }, 'right');
-      const { task, result } = await submit((ai) => streamText({ model: ai.model(provider()), prompt: 'Hi' }).text);
+      const { task, result } = await submit(
+        (ai) => streamText({ model: ai.model(provider(), { emit: true }), prompt: 'Hi' }).text,
+      );
       expect(await result()).toBe('right');
       expect((await read(task)).parts).toMatchObject([{ type: 'step-start' }, { text: 'right' }]);
       expect(server.calls).toHaveLength(2);
@@ -134,7 +142,8 @@ describe.each(Object.entries(PROVIDERS))('%s', (_, provider) => {
   ] as const)('records an answer that ends as %s, and does not retry it', async (ending, reason) => {
     server.next({ text: 'No', ending });
     const { result } = await submit(
-      (ai) => streamText({ model: ai.model(provider()), prompt: 'Hi', maxOutputTokens: 5 }).finishReason,
+      (ai) =>
+        streamText({ model: ai.model(provider(), { emit: true }), prompt: 'Hi', maxOutputTokens: 5 }).finishReason,
     );
     expect(await result()).toMatch(reason);
     expect(server.calls).toHaveLength(1);
@@ -226,7 +235,9 @@ it('works with structured output and with ToolLoopAgent', async () => {
 it('discards the streamed text of a model when the call falls back to another', async () => {
   server.next({ text: 'this is all wrong', errorAfter: 2 }, 'right');
   const models = [PROVIDERS['Anthropic Messages'](), model()];
-  const { task, result } = await submit((ai) => streamText({ model: ai.model(models), prompt: 'Hi' }).text);
+  const { task, result } = await submit(
+    (ai) => streamText({ model: ai.model(models, { emit: true }), prompt: 'Hi' }).text,
+  );
   expect(await result()).toBe('right');
   expect((await read(task)).parts).toMatchObject([{ type: 'step-start' }, { text: 'right' }]);
   expect(server.calls.map((call) => call.model)).toEqual(['claude-sonnet-4-5', 'gpt-4o']);
@@ -235,8 +246,13 @@ it('discards the streamed text of a model when the call falls back to another', 
 it('stops a streamed loop whose budget is spent, instead of returning the text so far', async () => {
   server.reset((call) => ({ ...searching(call), usage: { input: 1000 } }));
   const loop = (ai: Durable) =>
-    streamText({ model: ai.model(model()), tools: ai.tools({ search }), stopWhen, maxOutputTokens: 50, prompt: 'Hi' })
-      .text;
+    streamText({
+      model: ai.model(model(), { emit: true }),
+      tools: ai.tools({ search }),
+      stopWhen,
+      maxOutputTokens: 50,
+      prompt: 'Hi',
+    }).text;
   const { task } = await submit(loop, { budget: { tokens: 1000 } });
   expect(await client.outcome(task)).toMatchObject({ status: 'dead', error: { code: 'BUDGET_SPENT' } });
   expect(server.calls).toHaveLength(1);
@@ -268,8 +284,8 @@ it('emits text while the model is still writing, and nothing with emit: false', 
   });
   server.next('secret', { text: 'one two', beforePiece: (index) => index === 1 && seen });
   const { task, result } = await submit(async (ai) => {
-    await streamText({ model: ai.model(model(), { emit: false }), prompt: 'Think' }).text;
-    return streamText({ model: ai.model(model()), prompt: 'Count' }).text;
+    await streamText({ model: ai.model(model()), prompt: 'Think' }).text;
+    return streamText({ model: ai.model(model(), { emit: true }), prompt: 'Count' }).text;
   });
   for await (const entry of client.stream(task)) if (JSON.stringify(entry).includes('one ')) proceed();
   await result();

@@ -247,7 +247,11 @@ describe('a replay after an approval', () => {
     let isDeployed = false;
     const { finish } = await start(async (ai) => {
       const make = () =>
-        streamText({ ...loop, model: ai.model(model()), tools: ai.tools({ pay, lookUp }, { approve: ['pay'] }) });
+        streamText({
+          ...loop,
+          model: ai.model(model(), { emit: true }),
+          tools: ai.tools({ pay, lookUp }, { approve: ['pay'] }),
+        });
       return isDeployed ? ai.stream(make) : make().text;
     });
     isDeployed = true;

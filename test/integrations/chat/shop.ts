@@ -58,7 +58,7 @@ export function shop({ instructions = 'Help.', needsReason, delayMs, onEffect, o
   const billing = workflow(capability('billing', { input: inputSchema, retry }), ({ order }, flow) => {
     const ai = durable(flow);
     const own = ai.tools({ refund: tools.refund }, { approve: ['refund'] });
-    return streamText({ ...loop, model: ai.model(model), tools: own, prompt: `refund ${order}` }).text;
+    return streamText({ ...loop, model: ai.model(model, { emit: true }), tools: own, prompt: `refund ${order}` }).text;
   });
   const support = chat(
     'support',

@@ -43,7 +43,7 @@ async function outcomeOf(text: string, policy?: object) {
     chat('desk', async ({ ai, messages }) =>
       streamText({ ...loop(ai), messages: await convertToModelMessages(messages) }),
     ),
-    workflow(hotel, async ({ ask }, flow) => await streamText({ ...loop(durable(flow)), prompt: ask }).text),
+    workflow(hotel, ({ ask }, flow) => durable(flow).stream(() => streamText({ ...loop(durable(flow)), prompt: ask }))),
   ];
   const outcome = { ran: [] as string[], answer: '', shown: '', told: '', remembered: '' };
   await withChat(offers, async ({ world, handler }) => {

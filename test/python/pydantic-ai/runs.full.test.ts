@@ -261,7 +261,7 @@ describe('streams', () => {
       for await (const entry of s.client.stream(streamed)) if (JSON.stringify(entry).includes('wrong')) return;
     };
     s.server.next({ text: ['wrong', ' start', ' of it'], beforePiece: arrived, cutAfter: 2 }, 'The right answer');
-    streamed = await s.submit([{ prompt: 'Hi', how: 'stream' }, 'pause']);
+    streamed = await s.submit([{ prompt: 'Hi', how: 'stream', options: { emit: true } }, 'pause']);
     await resume(streamed);
     expect(await s.result(streamed)).toEqual(['The right answer']);
     const chunks = await chunksOf(streamed);

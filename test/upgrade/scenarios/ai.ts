@@ -101,7 +101,7 @@ export const ai: Scenario[] = [
   },
   {
     name: 'a streamed AI loop with a named model that waits for approval',
-    workflow: async (flow, script) => streamText(loop(flow, script, { model: { name: 'support' } })).text,
+    workflow: async (flow, script) => streamText(loop(flow, script, { model: { name: 'support', emit: true } })).text,
     arrange: untilAsking('flow'),
     async check(s) {
       await approves(s);

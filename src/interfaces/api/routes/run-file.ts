@@ -30,7 +30,7 @@ export const exportRun: Route = route({
     const stores = scopedReader(storeReader(client.instance), principal.scope);
     return {
       status: 200,
-      body: await runFile(stores, params.run_id, undefined, !projectionFor(principal).hidesErrors),
+      body: await runFile(stores, params.run_id, undefined, projectionFor(principal).hidesErrors),
       headers,
     };
   },

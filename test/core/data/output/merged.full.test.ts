@@ -36,7 +36,12 @@ describe('an ordinary request', () => {
       };
       const ai = durable(flow);
       const tools = ai.tools({ search: toolOf(({ n }) => ({ page: words(2900, 10_000 * (Number(n) + 1)).join('') })) });
-      return streamText({ model: ai.model({ ...base, doStream }), tools, stopWhen: stepCountIs(5), prompt: 'Go' }).text;
+      return streamText({
+        model: ai.model({ ...base, doStream }, { emit: true }),
+        tools,
+        stopWhen: stepCountIs(5),
+        prompt: 'Go',
+      }).text;
     });
     const endRecords = recordEnder();
     await w.join('ann', chat);

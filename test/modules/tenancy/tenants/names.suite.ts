@@ -125,6 +125,8 @@ export function namesSuite(open: () => Promise<Client>, numRuns: number): void {
     const found = new Map<string, string>();
     const call = async ({ tenant, isOuter }: (typeof plan)[number]): Promise<void> => {
       const result = String(await client.result(await client.submit('use', isOuter, { tenant })));
+      // Only a bound client opens a record for a tenant.
+      if (isOuter && result.includes('is uncertain')) return;
       if (result.startsWith('refused')) {
         expect(result).toContain('belongs to another tenant');
         return expect(IDS).toContain(kind);
