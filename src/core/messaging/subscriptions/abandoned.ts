@@ -43,9 +43,10 @@ async function end(instance: CoreInstance, screen: EventScreen, stored: StoredSu
   await own.unbind(stored.patterns, []);
   const error = errorRecord(SubscriptionAbandoned(own.name, ABANDONED_DAYS));
   for (let delivery = await bus.get(own.queue); delivery !== undefined; delivery = await bus.get(own.queue)) {
-    if (signal.aborted) return void delivery.requeue();
+    const taker = await screen.takerOf(own, undefined, delivery.message);
+    if (signal.aborted || taker === 'unchecked') return void delivery.requeue();
     const event = new HeldEvent(instance, own, delivery);
-    if ((await screen.takerOf(own, undefined, delivery.message)) === 'erased') delivery.ack();
+    if (taker === 'erased') delivery.ack();
     else await event.fail({ do: 'die', reason: 'not_retryable', error }, false);
     if (event.isReturned) return;
   }

@@ -33,6 +33,8 @@ const FIRST_PASS_MS = 100;
 const MAX_PASS_MS = 6400;
 /** About 20 minutes, which is less than RabbitMQ lets a consumer hold a message. */
 const MAX_PASSES = 200;
+/** How long a tenant's event waits before Redis is asked again whether that tenant is erased. */
+const UNCHECKED_MS = 5000;
 
 export class HeldEvent {
   readonly delivery: Delivery;
@@ -100,6 +102,7 @@ export class HeldEvent {
       this.delivery.ack();
       return undefined;
     }
+    if (taker === 'unchecked') return this.#postpone(ladderAtLeastMs(UNCHECKED_MS), keeps);
     if (taker !== 'other' || this.#passes >= MAX_PASSES) {
       const error = taker === 'ranked' ? rankRefusal('The event', 'this subscription') : unhandledEvent();
       await this.fail({ do: 'die', reason: 'invalid_input', error: errorRecord(error) }, keeps);
@@ -107,6 +110,11 @@ export class HeldEvent {
     }
     const afterMs = ladderAtLeastMs(exponentialMs(FIRST_PASS_MS, MAX_PASS_MS, this.#passes));
     this.#passes += 1;
+    return this.#postpone(afterMs, keeps);
+  }
+
+  /** Uses no attempt. Resolves as leave() does. */
+  async #postpone(afterMs: number, keeps: boolean): Promise<number | undefined> {
     const history = this.#history ?? historyIn(this.delivery.message.headers);
     return !keeps && (await this.#defer(afterMs, history)) ? undefined : afterMs;
   }

@@ -1,7 +1,8 @@
 // Decides whether a subscriber's handler gets an event of its durable subscription. The SDK and the API share it.
 //
 // Invariant: a handler gets no event that is meant for another release, and no event of an erased tenant. Only the latter
-// is acknowledged without a handler. An ordered handler gets no event that RabbitMQ has sorted by its priority.
+// is acknowledged without a handler. A tenant's event waits while Redis cannot tell whether the tenant is erased.
+// An ordered handler gets no event that RabbitMQ has sorted by its priority.
 import { reportFailure } from '../../../base/async/service.js';
 import { within } from '../../../base/async/within.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
@@ -12,11 +13,11 @@ import { tenantPassedOn } from '../events/topics.js';
 import { type Interest, matchesAny, takerOf } from './releases.js';
 import type { SubscriptionQueue } from './subscription-queue.js';
 
-/** Events flow while Redis is unavailable: a check waits this long for it, and none follows for SKIP_MS. */
+/** Other events flow while Redis is unavailable: a check waits this long for it, and none follows for SKIP_MS. */
 const STORE_WAIT_MS = 2000;
 const SKIP_MS = 10_000;
 
-export type Taker = ReturnType<typeof takerOf> | 'erased' | 'ranked';
+export type Taker = ReturnType<typeof takerOf> | 'erased' | 'unchecked' | 'ranked';
 
 export class EventScreen {
   readonly #instance: CoreInstance;
@@ -47,7 +48,8 @@ export class EventScreen {
   }
 
   async #decide(queue: SubscriptionQueue, interest: Interest | undefined, message: IncomingMessage): Promise<Taker> {
-    if (message.body.includes('"tenant":') && (await this.#isErased(message))) return 'erased';
+    const withheld = message.body.includes('"tenant":') ? await this.#checkTenant(message) : undefined;
+    if (withheld !== undefined) return withheld;
     // The type of the message is usually its topic, which saves parsing the body.
     if (interest === undefined || matchesAny(interest.patterns, message.type ?? '')) return 'self';
     const { event: topic } = fieldsOfBody(message, this.#maxBytes);
@@ -56,12 +58,14 @@ export class EventScreen {
     return known === undefined ? 'other' : takerOf(known, interest, topic);
   }
 
-  async #isErased(message: IncomingMessage): Promise<boolean> {
+  async #checkTenant(message: IncomingMessage): Promise<'erased' | 'unchecked' | undefined> {
     const { ports, modules } = this.#instance;
     const fields = fieldsOfBody(message, this.#maxBytes);
     const tenant = tenantPassedOn(fields, modules.eventNames);
-    const erasedAt = tenant === undefined ? undefined : await this.#read(() => ports.subscriptions.erasedAt(tenant));
-    return erasedAt !== undefined && Date.parse(String(fields.at)) <= erasedAt;
+    if (tenant === undefined) return undefined;
+    const known = await this.#read(async () => ({ erasedAt: await ports.subscriptions.erasedAt(tenant) }));
+    if (known === undefined) return 'unchecked';
+    return known.erasedAt !== undefined && Date.parse(String(fields.at)) <= known.erasedAt ? 'erased' : undefined;
   }
 
   /** Resolves to undefined while the store is unavailable. */

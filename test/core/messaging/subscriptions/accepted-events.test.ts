@@ -1,4 +1,5 @@
 // A durable subscription loses neither the death of a task nor its backlog. Runs on virtual time.
+import { StoreUnavailable } from '../../../../src/base/errors/errors.js';
 import { SubscriptionQueue } from '../../../../src/core/messaging/subscriptions/subscription-queue.js';
 import { agent, capability, NonRetryableError } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
@@ -50,4 +51,23 @@ it.each([
   const { items } = await world.until(deadLetters.list({}));
   expect(items).toMatchObject(Array(count).fill({ subscription: name }));
   expect((await instance.ports.bus.inspect(own.queue))?.messages).toBe(count === 0 ? 3 : undefined);
+});
+
+describe.each([false, true])('while Redis is unavailable, a subscription with ordered: %s', (ordered) => {
+  it("keeps the events of tenants, and then delivers all but the erased tenant's", async () => {
+    const { instance } = world.client;
+    const { subscriptions } = instance.ports;
+    const heard: unknown[] = [];
+    const options = { durable: 'books', ordered, retry: { max_attempts: 1 } };
+    await world.until(world.client.subscribe('paid', ({ data }) => void heard.push(data), options));
+    await subscriptions.markErased('gone', world.clock.now() + 1000);
+    const outage = jest.spyOn(subscriptions, 'erasedAt').mockRejectedValue(StoreUnavailable('it is down'));
+    for (const tenant of [undefined, 'gone', 'acme'])
+      await world.until(instance.topics.publish('paid', tenant ?? 'nobody', { tenant }));
+    await world.advance(60_000);
+    expect(heard).toEqual(['nobody']);
+    outage.mockRestore();
+    await world.advance(60_000);
+    expect(heard).toEqual(['nobody', 'acme']);
+  });
 });
