@@ -105,11 +105,15 @@ export class Answers {
 
   #keyOf({ model, digest }: Question): string {
     const { tenant, capability, ttlMs, key } = this.#scope;
-    // If the endpoint is unknown, other code may mean another server by the same names.
-    const owner = endpointOf(model) === undefined ? capability : null;
+    // If the endpoint is unknown, another object with the same names may address another server. A key rules that out.
+    const holder = key === undefined ? objectIdOf(model) : capability;
+    const owner = endpointOf(model) === undefined ? holder : null;
     return exactDigest([digest, tenant ?? null, ttlMs, owner, ...(key === undefined ? [] : [key])]);
   }
 }
+
+const objectIds = new WeakMap<Model, string>();
+const objectIdOf = (model: Model): string => objectIds.getOrInsertComputed(model, () => crypto.randomUUID());
 
 /**
  * Whether a model may change a request before the provider receives it, as middleware does. The SDK does not mark the
