@@ -8,7 +8,7 @@
 --   verdict: "complete", or the name of a function in verdicts.lua
 --   output: JSON
 --   error: JSON
---   details: JSON of the other fields of the verdict; see `verdictDetails` in settlement.ts. Also `span`
+--   details: JSON of the other fields of the verdict; see `verdictDetails` in settlement.ts. Also `span` and `is_saved`
 --   unstarted: 1 if the attempt ended before its handler
 -- Reply, per settlement: "settled" if all other values are empty, or a list of
 --   "settled" | "stale": the token is not the latest | "unknown": there is no such task
@@ -16,7 +16,7 @@
 --   {dependents that ended}
 --   1 if more dependents must be released | 0
 --   ms until its retry is due | -1
---   1 if the task is dead because its next attempt would miss its deadline | 0
+--   1 if the task is dead because its result is late, or its next attempt would be | 0
 
 -- @include core/queue/task/prelude
 -- @lazy core/queue/waits/suspended
@@ -88,6 +88,7 @@ local function settle(settlement, changes)
   if task.state ~= 'running' or task.token ~= settlement.token or is_earlier then return 'stale' end
   if verdict == 'decline' then declined[id] = true end
   if settlement.is_unstarted and task.start_by then redis.call('HINCRBY', KEY.task(id), TASK.unstarted, 1) end
+  if verdict == 'complete' and is_late(task.deadline_at) and not settlement.is_saved then verdict = 'overdue' end
   local carry_out = verdict == 'complete' and complete or lazy.verdicts[verdict]
   carry_out(settlement, task, changes)
   local ready = changes.ready

@@ -54,7 +54,7 @@ export interface EndedAttempt {
   /** The instance that ran it, and its agent. */
   readonly holder: string;
   readonly agent: string;
-  readonly message: Pick<TaskMessage, 'retry' | 'tenant' | 'workflow_type' | 'parameters' | 'step' | 'labels'>;
+  readonly message: Pick<TaskMessage, 'retry' | 'tenant' | 'workflow_type' | 'parameters' | 'step' | 'labels' | 'deadline_at' | 'deadline_ms'>;
   readonly root?: string | undefined;
   /** The retry policy that the agent declares for the capability. The task's policy takes precedence. */
   readonly offered: RetryPolicy | undefined;
@@ -121,12 +121,12 @@ export async function settleAttempt(
   const isUnstarted = 'isUnstarted' in end ? end.isUnstarted : undefined;
   // Only a task of a run can have dependents.
   const span = isCompleted && id.includes('.') ? attempt.span : undefined;
-  let settlement: Settlement = { id, token, holder, verdict, isUnstarted, span, assigns };
+  const isSaved = isCompleted && backup !== undefined && (await maySave(deps, attempt)) ? true : undefined;
+  let settlement: Settlement = { id, token, holder, verdict, isUnstarted, span, isSaved, assigns };
   for (let tries = 1; ; tries++) {
     try {
       // First, so that no caller sees a result that a loss of Redis could take back.
-      if (backup !== undefined && verdict.do === 'complete' && undoneBy(message.parameters) === undefined)
-        await backup.saveResult(id, token, verdict);
+      if (isSaved && verdict.do === 'complete') await backup!.saveResult(id, token, verdict);
       let answer = await tasks.settle(settlement);
       const mayHaveSettledBefore = answer.outcome === 'stale' && tries > 1;
       if (mayHaveSettledBefore) answer = await recoverSettlement(tasks, attempt, verdict, answer);
@@ -139,9 +139,18 @@ export async function settleAttempt(
       await reportAndWait(clock, emitter, 'settle', error);
       if (!attempt.shouldRetry(tries)) throw error;
       // The lost response may have assigned tasks, which intake/lost-claims.ts recovers.
-      settlement = { id, token, holder, verdict, isUnstarted, span };
+      settlement = { id, token, holder, verdict, isUnstarted, span, isSaved };
     }
   }
+}
+
+/** A saved result is final, so a late one must not be saved. */
+async function maySave(deps: Omit<SettleDeps, 'taskCommands'>, attempt: EndedAttempt): Promise<boolean> {
+  const { id, message } = attempt;
+  if (undoneBy(message.parameters) !== undefined) return false;
+  if ((message.deadline_at ?? message.deadline_ms) === undefined) return true;
+  const deadline = (await whileSettling(deps, attempt, () => deps.tasks.find(id)))?.deadline_at;
+  return deadline === undefined || Date.parse(deadline) > deps.clock.now();
 }
 
 /** An error's FINAL_ADVICE applies only if the task has been retried, or if its handler did not rule out the retry. */
@@ -188,7 +197,7 @@ async function recoverSettlement(
   const { status, reason, failed_attempts: failed } = task;
   const isLate = verdict.do !== 'die' && status === 'dead' && reason === 'deadline';
   const isSettled = {
-    complete: status === 'completed' && reason === undefined,
+    complete: (status === 'completed' && reason === undefined) || (isLate && failed > failedAttempts),
     skip: reason === 'skipped',
     retry: failed > failedAttempts,
     die: failed > failedAttempts,
@@ -234,7 +243,7 @@ export async function handBack(
 
 function announce(emitter: Emitter, decided: Verdict, { late }: SettleAnswer, ended: EndedAttempt): void {
   const { id: task, capability, attempt, agent } = ended;
-  const verdict = late === true ? diedLate(decided) : decided;
+  const verdict = late === true ? diedLate(task, decided) : decided;
   const place = attemptFields(task, ended.root, ended.message);
   switch (verdict.do) {
     case 'complete': {
@@ -300,8 +309,9 @@ function announce(emitter: Emitter, decided: Verdict, { late }: SettleAnswer, en
   }
 }
 
-function diedLate(decided: Verdict): Verdict {
-  return 'error' in decided ? { do: 'die', reason: 'deadline', error: decided.error } : decided;
+function diedLate(id: string, decided: Verdict): Verdict {
+  const overdue = { code: 'DEADLINE', message: `Task ${id} was not done by its deadline.` };
+  return { do: 'die', reason: 'deadline', error: 'error' in decided ? decided.error : overdue };
 }
 
 // ---------------------------------------------------------------- how attempts fail

@@ -5,8 +5,9 @@ import { HOLDING_CODES } from './rules/verdict.js';
 import type { Settlement, Verdict } from './store.js';
 
 /** The holder is omitted, because the token identifies the attempt. */
-export function addSettlement(args: Argument[], { id, token, verdict, isUnstarted, span }: Settlement): void {
-  const details = span === undefined ? verdictDetails(verdict) : { ...verdictDetails(verdict), span };
+export function addSettlement(args: Argument[], { id, token, verdict, isUnstarted, span, isSaved }: Settlement): void {
+  const ofVerdict = verdictDetails(verdict);
+  const details = (span ?? isSaved) === undefined ? ofVerdict : { ...ofVerdict, span, is_saved: isSaved };
   args.push(
     id,
     token,

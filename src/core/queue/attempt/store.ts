@@ -146,6 +146,8 @@ export interface Settlement {
   readonly verdict: Verdict;
   /** With `complete`: the traceparent of the attempt's span, to which the spans of dependents link. */
   readonly span?: string | undefined;
+  /** With `complete`: PostgreSQL has the result, so the task completes even if its deadline has passed since. */
+  readonly isSaved?: true | undefined;
   /** The handler did not start. Unless the task is suspended, its limits get their tokens back. */
   readonly isUnstarted?: true | undefined;
   /** Whether newly ready dependents may be assigned to agents with free slots. */

@@ -36,6 +36,13 @@ function verdicts.die(settlement, task, changes)
   end_task(settlement.id, 'dead', settlement.reason, nil, settlement.error, changes.parents, task)
 end
 
+-- The handler has returned its result after the deadline, before any manager has ended the task.
+function verdicts.overdue(settlement, task, changes)
+  settlement.reason, changes.is_late = 'deadline', true
+  settlement.error = '{"code":"DEADLINE","message":"Task ' .. settlement.id .. ' was not done by its deadline."}'
+  verdicts.die(settlement, task, changes)
+end
+
 -- The handler has returned, and has ended its branch.
 function verdicts.skip(settlement, task, changes)
   end_task(settlement.id, 'cancelled', 'skipped', nil, settlement.error, changes.parents, task)
