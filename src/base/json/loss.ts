@@ -25,14 +25,22 @@ export function jsonLoss(value: unknown, maxDepth = MAX_DEPTH): string | undefin
 export const atPath = (path: readonly (string | number)[], why: string): string =>
   path.length === 0 ? why : `${path.join('.')}: ${why}`;
 
-/** `isInInstance`: the value belongs to an instance of a class, whose functions are its methods rather than its data. */
-function lossIn(value: unknown, levels: number, isInInstance: boolean): Loss | undefined {
+/**
+ * `isInInstance`: the value belongs to an instance of a class, whose functions are its methods rather than its data.
+ * `isConverted`: it is the result of a `toJSON`, which JSON.stringify does not convert again.
+ */
+function lossIn(value: unknown, levels: number, isInInstance: boolean, isConverted = false): Loss | undefined {
   if (typeof value === 'number')
     return Number.isFinite(value) ? undefined : lost(`${value} is null in JSON; write null, or a text`);
   if (typeof value === 'function' || typeof value === 'symbol') return isInInstance ? undefined : lost(codeLoss(value));
   if (value === null || (typeof value !== 'object' && typeof value !== 'bigint')) return undefined;
   // Some programs add toJSON to BigInt.
-  if (typeof (value as { toJSON?: unknown }).toJSON === 'function') return lost(dateLoss(value));
+  const { toJSON } = value as { toJSON?: unknown };
+  if (typeof toJSON === 'function' && !isConverted) {
+    // The JSON of a Buffer is large, and has only numbers.
+    if (tagOf(value) === 'Date' || ArrayBuffer.isView(value)) return lost(dateLoss(value));
+    return lossIn(toJSON.call(value, ''), levels, true, true);
+  }
   if (typeof value === 'bigint')
     return lost('a BigInt has no JSON; write String(value), and read it with z.coerce.bigint()');
   if (levels < 0) return TOO_DEEP;
