@@ -123,3 +123,28 @@ def test_the_context_of_a_task_is_refused_outside_one() -> None:
 def test_the_import_names_the_extra_that_is_missing() -> None:
     program = "import sys; sys.modules['langgraph'] = None; import muster.langgraph"
     assert "muster[langgraph]" in subprocess.run([sys.executable, "-c", program], capture_output=True, text=True).stderr
+
+
+class Said(TypedDict):
+    said: Annotated[list[str], operator.add]
+
+
+def test_a_call_that_another_has_overtaken_fails() -> None:
+    thread, other = a_thread(), graph_of(Said, lambda _: {}, MusterSaver())
+
+    def be_overtaken(_: Said) -> Said:
+        other.invoke({"said": ["b"]}, thread)
+        return {"said": ["late"]}
+
+    with pytest.raises(MusterError) as raised:
+        graph_of(Said, be_overtaken, MusterSaver()).invoke({"said": ["a"]}, thread, durability="sync")
+    assert raised.value.code == "GRAPH_THREAD_CHANGED"
+
+
+def test_a_thread_branches_at_an_earlier_checkpoint() -> None:
+    thread, graph = a_thread(), graph_of(Said, lambda _: {}, MusterSaver())
+    graph.invoke({"said": ["a"]}, thread)
+    earlier = graph.get_state(thread).config
+    graph.invoke({"said": ["b"]}, thread)
+    graph.invoke({"said": ["c"]}, earlier)
+    assert graph.invoke({"said": ["d"]}, thread) == {"said": ["a", "c", "d"]}

@@ -1,5 +1,8 @@
 // A LangGraph.js checkpointer that keeps graph state in Muster's store.
 
+import { systemClock } from '../../base/time/clock.js';
+import { Cache } from '../../base/cache.js';
+import { GraphThreadChanged } from './graphs/errors.js';
 import type { RunnableConfig } from '@langchain/core/runnables';
 import {
   BaseCheckpointSaver,
@@ -39,6 +42,8 @@ import type { CheckpointStore } from './graphs/turn-store.js';
  */
 const FRACTIONS = 2 ** 30;
 const PAGE = 20;
+/** About 40,000 checkpoints. */
+const HEADS = { maxBytes: 16 * 1024 * 1024, maxAgeMs: 86_400_000 };
 
 interface StoredText extends Marked, Owned {
   readonly checkpoint: Omit<Checkpoint, 'channel_values'>;
@@ -66,6 +71,11 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
   readonly #token: Token;
   readonly #ownTenant: string | undefined;
   #turn: CheckpointStore | undefined;
+  /**
+   * The checkpoints that a call has taken for the newest of their threads. A child of one must not hide the work of a
+   * concurrent call. A checkpoint that is read by its id is not among them, because its reader wants to branch.
+   */
+  readonly #heads = new Cache<string>(systemClock, HEADS);
   /** undefined: per tenant, unless that would hide a shared thread. */
   readonly #isPerTenant: boolean | undefined;
 
@@ -144,7 +154,13 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
       this.#checkpoints.find(thread, namespace, id),
       this.#checkNotHidden(givenName(thread)),
     ]);
+    if (id !== undefined) this.#heads.take(`${thread}\0${id}`);
+    else if (namespace === '' && this.#token === undefined) this.#addHead(thread, found?.id ?? '');
     return found === undefined ? undefined : this.#tuple(found);
+  }
+
+  #addHead(thread: string, id: string): void {
+    this.#heads.set(`${thread}\0${id}`, id, 0);
   }
 
   /** Lists checkpoints, newest first. */
@@ -204,7 +220,7 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
     }
   }
 
-  /** Stores a checkpoint. */
+  /** Stores a checkpoint. Rejects with GRAPH_THREAD_CHANGED if a concurrent call has continued the thread. */
   async put(
     config: RunnableConfig,
     checkpoint: Checkpoint,
@@ -212,6 +228,10 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
     newVersions: ChannelVersions,
   ): Promise<RunnableConfig> {
     const { thread, namespace, id: parent } = this.#placeOf(config);
+    const mayBranch = namespace !== '' || metadata.source === 'fork';
+    const follows = mayBranch ? undefined : this.#heads.get(`${thread}\0${parent ?? ''}`);
+    // LangGraph stores the next checkpoint even if this one is refused.
+    if (follows !== undefined) this.#addHead(thread, checkpoint.id);
     const { channel_values: state, ...rest } = checkpoint;
     const changed = Object.entries(newVersions).filter(([channel]) => state[channel] !== undefined);
     const values = changed.map(async ([channel, version]) => [
@@ -231,10 +251,11 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
         text: await this.#dump(text, 'The checkpoint'),
         uses: Object.entries(checkpoint.channel_versions).map(([channel, version]) => valueName(channel, version)),
         values: Object.fromEntries(await Promise.all(values)),
+        follows,
       },
       this.#token,
     );
-    if (!stored) throw LeaseLost(thread);
+    if (!stored) throw follows === undefined ? LeaseLost(thread) : GraphThreadChanged(givenName(thread));
     servicesOf(this.#client).emitter?.emit('graph.checkpointed', {
       thread: givenName(thread),
       checkpoint: checkpoint.id,

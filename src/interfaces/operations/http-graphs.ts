@@ -97,7 +97,7 @@ async function threadOf({ client, origin }: Caller, { thread, tenant, task: id }
 const saveInThread = operation({
   ...ofNamed,
   id: 'saveCheckpoint',
-  errors: [...ofNamed.errors, 'COMMITS_LOST'],
+  errors: [...ofNamed.errors, 'COMMITS_LOST', 'GRAPH_THREAD_CHANGED'],
   path: 'POST /api/v1/checkpoints/save',
   summary: 'Store a checkpoint, values or pending writes in a named thread of a graph',
   input: takes('CheckpointChange', named.extend(changeFields)),

@@ -24,6 +24,9 @@ export const changeFields = {
     .strictObject({
       text: stored,
       uses: z.array(graphName).meta({ description: 'The names of its values, from this request or earlier ones.' }),
+      follows: graphName.or(z.literal('')).optional().meta({
+        description: "Refuses the checkpoint if the newest of its namespace has another id than this. '': the first checkpoint.",
+      }),
     })
     .optional(),
   writes: z.array(write).default([]).meta({ description: 'Pending writes of the checkpoint.' }),

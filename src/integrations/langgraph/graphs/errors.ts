@@ -15,3 +15,10 @@ export const QuestionRefused = defineError(
   (question: string, reason: string) =>
     `The question '${question}' was not approved (${reason}), so its node was not resumed. Replay the task to ask again. To continue the graph with the answer no, write interrupt(question, { responseSchema: z.boolean() }), and approve it with the data false.`,
 );
+
+export const GraphThreadChanged = defineError(
+  'GRAPH_THREAD_CHANGED',
+  { status: 409, retryable: false },
+  (thread: string) =>
+    `Another call has continued the graph thread '${thread}' since this call read it, so the state of this call was not saved. Its nodes may have run. Invoke the graph again, or run it as a capability with the option 'thread', whose turns wait for each other.`,
+);

@@ -120,9 +120,29 @@ export class PostgresGraphStore implements GraphStore {
     return known.newer ? 'stale' : { graph: known.graph };
   }
 
-  async put({ thread, namespace, id }: CheckpointName, { text, uses, values }: NewCheckpoint, token?: Token) {
+  async put(name: CheckpointName, checkpoint: NewCheckpoint, token?: Token) {
+    const { thread, namespace, id } = name;
+    if (checkpoint.follows === undefined) return this.#put(this.#tables, name, checkpoint, token);
+    return this.#tables.transaction(async (query) => {
+      // This locks the thread. Only a later statement sees what the previous holder of the lock has written.
+      await query(`${this.#thread} SELECT thread FROM thread`, [thread, null]);
+      const [newest] = await query<{ id: string }>(
+        `SELECT id FROM ${this.#tables.schema}.graph_checkpoints WHERE thread = $1 AND namespace = $2 ORDER BY id DESC LIMIT 1`,
+        [thread, namespace],
+      );
+      const isNext = newest === undefined || newest.id === checkpoint.follows || newest.id === id;
+      return isNext && this.#put({ query }, name, checkpoint, token);
+    });
+  }
+
+  async #put(
+    database: Pick<Tables, 'query'>,
+    { thread, namespace, id }: CheckpointName,
+    { text, uses, values }: NewCheckpoint,
+    token: Token,
+  ) {
     const { schema } = this.#tables;
-    const stored = await this.#tables.query(
+    const stored = await database.query(
       `${this.#thread}, new_values AS (
         INSERT INTO ${schema}.graph_values
         SELECT thread, $3, one.name, one.text FROM thread, unnest($7::text[], $8::text[]) AS one (name, text)

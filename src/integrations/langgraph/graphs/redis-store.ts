@@ -56,8 +56,8 @@ export class RedisGraphStore implements GraphStore {
     return Array.isArray(reply) ? { graph: String(reply[0]) } : (reply as 'open' | 'stale');
   }
 
-  async put({ thread, namespace, id }: CheckpointName, { text, uses, values }: NewCheckpoint, token?: Token) {
-    const about = [token ?? '', namespace, id, text, JSON.stringify(uses)];
+  async put({ thread, namespace, id }: CheckpointName, { text, uses, values, follows }: NewCheckpoint, token?: Token) {
+    const about = [token ?? '', namespace, id, text, JSON.stringify(uses), follows === undefined ? '' : `=${follows}`];
     return (await this.#run('put', thread, ...about, ...Object.entries(values).flat())) === 1;
   }
 

@@ -1,5 +1,6 @@
 // Saves and finds the checkpoints of programs that use the HTTP API.
 
+import { GraphThreadChanged } from './errors.js';
 import type { Emitter } from '../../../core/emitter.js';
 import { LeaseLost } from '../../../core/queue/task/errors.js';
 import type { Untrusted } from '../../../core/queue/task/untrusted/contract.js';
@@ -10,7 +11,7 @@ import type { GraphStore, Token } from './store.js';
 /** The checkpoint that holds the mark of a thread. No request can name its namespace. */
 const MARK = { namespace: '\x1f', id: 'untrusted' } as const;
 
-/** Safe to repeat. Rejects with LEASE_LOST. */
+/** Safe to repeat. Rejects with LEASE_LOST or GRAPH_THREAD_CHANGED. */
 export async function saveCheckpoint(
   { ports: { graphs }, emitter }: { readonly ports: { readonly graphs: GraphStore }; readonly emitter: Emitter },
   thread: string,
@@ -19,7 +20,8 @@ export async function saveCheckpoint(
 ): Promise<void> {
   if (checkpoint !== undefined || Object.keys(values).length > 0) {
     const name = { thread, namespace, id: checkpoint === undefined ? '' : id };
-    if (!(await graphs.put(name, { text: '', uses: [], ...checkpoint, values }, token))) throw LeaseLost(thread);
+    if (!(await graphs.put(name, { text: '', uses: [], ...checkpoint, values }, token)))
+      throw token === undefined ? GraphThreadChanged(givenName(thread)) : LeaseLost(thread);
   }
   if (checkpoint !== undefined) emitter.emit('graph.checkpointed', { thread: givenName(thread), checkpoint: id });
   if (writes.length > 0 && !(await graphs.write({ thread, namespace, id }, writes, token))) throw LeaseLost(thread);

@@ -21,6 +21,8 @@ export interface NewCheckpoint {
   readonly uses: readonly string[];
   /** The new values, by name. The value of a name never changes. */
   readonly values: Readonly<Record<string, string>>;
+  /** The checkpoint is stored only if its namespace is empty, or if this one is the newest there. '': none. */
+  readonly follows?: string | undefined;
 }
 
 /**
@@ -62,7 +64,7 @@ export interface GraphStore {
    * thread.
    */
   open(thread: string, graph: string, token: number): Promise<'open' | 'stale' | { readonly graph: string }>;
-  /** With an empty id, it stores only the values. Returns false if a newer attempt owns the thread. */
+  /** With an empty id, it stores only the values. Returns false if a newer attempt owns the thread, or `follows` fails. */
   put(name: CheckpointName, checkpoint: NewCheckpoint, token?: Token): Promise<boolean>;
   /** Adds pending writes to a checkpoint. Returns false if a newer attempt owns the thread. */
   write(name: CheckpointName, writes: readonly Write[], token?: Token): Promise<boolean>;

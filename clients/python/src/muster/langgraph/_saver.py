@@ -36,6 +36,7 @@ _PIECE = "#piece "
 """Precedes the name of a piece that is stored as a pending write of its own."""
 _REQUEST_BYTES = 128 * 1024
 _REMEMBERED = 256
+_MAX_HEADS = 40_000
 
 
 class Place(NamedTuple):
@@ -70,6 +71,10 @@ class Saver(BaseCheckpointSaver[int]):
 
     def _owner(self) -> object:
         """Distinguishes the callers for whom one name means different threads."""
+        return None
+
+    def _follows(self, parent: Place, child: Place, metadata: CheckpointMetadata) -> str | None:
+        """The id that must be the newest of the thread when the child is stored, if any."""
         return None
 
     def _start[T](self, call: Coroutine[Any, Any, T]) -> Future[T]:
@@ -168,6 +173,7 @@ class Saver(BaseCheckpointSaver[int]):
     ) -> RunnableConfig:
         parent = Place.of(config)
         place, before = parent._replace(id=checkpoint["id"]), await self._channels_of(parent)
+        follows = self._follows(parent, place, metadata)
         state, pieces = checkpoint["channel_values"], dict[str, str]()
         channels: _Channels = {}
         for name, version in checkpoint["channel_versions"].items():
@@ -185,7 +191,7 @@ class Saver(BaseCheckpointSaver[int]):
         *earlier, last = _batches([{"name": name, "text": piece} for name, piece in pieces.items()])
         for batch in earlier:
             await self._save(place, {"values": {each["name"]: each["text"] for each in batch}})
-        stored = {"text": text, "uses": sorted(_names_in(channels))}
+        stored = {"text": text, "uses": sorted(_names_in(channels)), **present(follows=follows)}
         await self._save(place, {"values": {each["name"]: each["text"] for each in last}, "checkpoint": stored})
         self._remember(place, channels)
         return place.config
@@ -231,6 +237,29 @@ class MusterSaver(Saver):
         self._given = (url, api_key)
         self._tenant = tenant
         self._retry_for = seconds(retry_for)
+        self._heads: dict[tuple[object, Place], None] = {}
+        """The checkpoints that a call has taken for the newest of their threads. A child of one must not hide the work of
+        a concurrent call. A checkpoint that is read by its id is not among them, because its reader wants to branch."""
+
+    async def _get(self, place: Place) -> CheckpointTuple | None:
+        found = await super()._get(place)
+        if place.id is not None:
+            self._heads.pop((self._owner(), place), None)
+        elif not place.namespace:
+            self._add_head(place if found is None else Place.of(found.config))
+        return found
+
+    def _add_head(self, place: Place) -> None:
+        self._heads[self._owner(), place] = None
+        if len(self._heads) > _MAX_HEADS:
+            del self._heads[next(iter(self._heads))]
+
+    def _follows(self, parent: Place, child: Place, metadata: CheckpointMetadata) -> str | None:
+        if metadata.get("source") == "fork" or (self._owner(), parent) not in self._heads:
+            return None
+        # LangGraph stores the next checkpoint even if this one is refused.
+        self._add_head(child)
+        return parent.id or ""
 
     def _owner(self) -> object:
         return self._calling_task(), ambient_headers().get("muster-tenant")
