@@ -1,7 +1,8 @@
 // Replays the dead letters that match a filter: oldest first, at a given rate, after a canary. Each replay is one
 // atomic store operation that also invalidates the dead letter, so a replay can be interrupted and restarted at any
-// time.
+// time. The restarted replay leaves out the tasks that have died again since the first began.
 
+import { digestOf } from '../../base/json/digest.js';
 import type { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
@@ -58,6 +59,7 @@ const MAX_CONCURRENT_REPLAYS = 64;
 /** Dead letters per planning batch. */
 const PLAN_BATCH_SIZE = 256;
 const CANARY_MS = 60_000;
+const DIED_AGAIN = 'it has died since the interrupted replay began; repeat the replay once more to include it';
 
 export class Replay {
   readonly #deps: LetterDeps;
@@ -107,20 +109,35 @@ export class Replay {
     const wake = (): void => replay.#wake();
     options.signal?.addEventListener('abort', wake);
     try {
-      return await replay.#run();
+      return await (namesTasks(options) ? replay.#run() : replay.#runOrResume());
     } finally {
       options.signal?.removeEventListener('abort', wake);
     }
   }
 
-  async #run(): Promise<ReplayReport> {
+  async #runOrResume(): Promise<ReplayReport> {
+    const { letters, schedules } = this.#deps;
+    // The times of a filter are often relative, and then differ in the repeated command.
+    const { since: _, until: __, ...filter } = this.#options.filter;
+    const selection = digestOf([filter, this.#options.to ?? {}]);
+    const report = await this.#run(await letters.beginReplay(selection, await schedules.now()));
+    if (report.stopped === undefined || report.stopped === 'canary') await letters.finishReplay(selection);
+    return report;
+  }
+
+  /** `interruptedAt`: when the replay that this one resumes began, in ms since 1970. */
+  async #run(interruptedAt = Number.POSITIVE_INFINITY): Promise<ReplayReport> {
     const { canary = 0, force, to } = this.#options;
     if (force?.trim() === '')
       throw InvalidInput('--force', 'it is empty; give a reason for replaying payloads that do not match their schema');
     const began = this.#deps.clock.monotonic();
     const { letters: matching, held, awaited } = await selectByTree(this.#deps, this.#options);
     const wanted = matching.filter(({ superseded }) => superseded === undefined);
-    const free = wanted.filter(({ id }) => !held.has(id));
+    const unheld = wanted.filter(({ id }) => !held.has(id));
+    const { again = [], free = [] } = Object.groupBy(unheld, ({ died_at, death }) =>
+      death !== 1 && Date.parse(died_at) >= interruptedAt ? 'again' : 'free',
+    );
+    for (const { id } of again) this.#refused.push({ letter: id, code: 'DIED_AGAIN', why: DIED_AGAIN });
     const chosen = force === undefined ? free : callersLast(free);
     this.#skipped = matching.length - wanted.length;
     for (const [letter, why] of held) this.#refused.push({ letter, code: 'UNOBSERVED', why });

@@ -52,5 +52,10 @@ export const letterKeys = {
     'discarded',
     'zset; "<dead letter id>@<time of death in ms>" -> time of discard in ms; kept for 30 days, so that the message is not indexed again',
   ),
+  // Named like `replay`, so that existing Redis users may access it.
+  unfinishedReplay: key(
+    (digest: string) => `replay:#begun:${digest}`,
+    'string per selection of a bulk replay; ms when that replay began; until it finishes, or for a day',
+  ),
   successes: key('successes', 'hash; capability -> JSON of the agent, version and schema of its last completed task'),
 };

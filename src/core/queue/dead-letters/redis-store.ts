@@ -1,6 +1,7 @@
 // The dead-letter index in Redis: a sorted set by time of death, and a hash with the details of each dead letter. The
 // scripts are in this folder.
 
+import { writeAll } from '../../../base/redis/commands.js';
 import type { Redis } from 'ioredis';
 import { cursorPages } from '../../../base/cursor-pages.js';
 import { type Argument, jsonForLua, loadReader, loadScript, runScript } from '../../../base/redis/script.js';
@@ -45,6 +46,7 @@ const WRITE_BATCH = 100;
 const SPOT_CHECKS = 10;
 /** Messages that are read per tally. A group shows fewer, because it adds up several tallies. */
 const MAX_MESSAGES = 30;
+const UNFINISHED_REPLAY_MS = 86_400_000;
 
 type StoredTally = [
   count: number,
@@ -66,6 +68,19 @@ export class RedisDeadLetterStore implements DeadLetterStore {
     this.#redis = redis;
     this.#keys = keys;
     this.#now = now;
+  }
+
+  async beginReplay(selection: string, now: number): Promise<number | undefined> {
+    const key = this.#keys.unfinishedReplay(selection);
+    const [earlier] = await writeAll(this.#redis, this.#keys.prefix, [
+      ['GET', key],
+      ['SET', key, now, 'NX', 'PX', UNFINISHED_REPLAY_MS],
+    ]);
+    return typeof earlier === 'string' ? Number(earlier) : undefined;
+  }
+
+  async finishReplay(selection: string): Promise<void> {
+    await writeAll(this.#redis, this.#keys.prefix, [['DEL', this.#keys.unfinishedReplay(selection)]]);
   }
 
   async #run<T>(name: keyof typeof scripts, args: readonly Argument[]): Promise<T> {

@@ -94,6 +94,9 @@ export interface Tally {
  * are safe to retry.
  */
 export interface DeadLetterStore {
+  /** Records that the replay of a selection begins. If an earlier one has not finished, resolves to when that began. */
+  beginReplay(selection: string, now: number): Promise<number | undefined>;
+  finishReplay(selection: string): Promise<void>;
   /** Adds the valid dead letters to the index. */
   keep(letters: readonly DeadLetter[]): Promise<readonly LetterStatus[]>;
   /** Replaces the details of a dead letter, if it is indexed. */

@@ -109,7 +109,7 @@ const NOT_FOR_AGENTS: readonly KeyName[] = [
   ...(['journal', 'journalHead', 'accessKeys', 'pulse', 'epoch', 'schedule', 'schedules', 'pauses'] as const),
   ...(['keptDecisions', 'appendedDecision', 'erasure', 'streamCopy', 'streamCopier'] as const),
   ...(['letters', 'shelves', 'letter', 'edited', 'redriven', 'discarded', 'replay', 'replays'] as const),
-  ...(['letterEntries', 'letterIndex', 'causes', 'causeCounts', 'causeMessages'] as const),
+  ...(['letterEntries', 'letterIndex', 'causes', 'causeCounts', 'causeMessages', 'unfinishedReplay'] as const),
   ...([
     'feed',
     'feedNumbers',
