@@ -1,5 +1,6 @@
 // The background services of a manager. All managers run them concurrently, so each service must be safe under that.
 
+import { beginReplay } from '../../modules/dead-letters/replays/begin.js';
 import { repeat, type Service } from '../../base/async/service.js';
 import { isStandIn } from '../../base/instances.js';
 import { blobSweeper } from '../../core/data/blobs/sweeper.js';
@@ -80,7 +81,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     ...recoveryWatch(instance),
     ...configurationKeeper(instance),
     ...ledgerKeeper(instance),
-    letterIndexer(instance),
+    letterIndexer(instance, (ids) => beginReplay(instance, { filter: { ids }, isPreselected: true }, 'rabbitmq')),
     instance.dispatcher.relay(new DeferredChecks(instance.ports), instance.ports.pendingWork),
     rewindWatch(instance),
     ...timerServices(

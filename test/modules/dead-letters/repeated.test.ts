@@ -1,4 +1,5 @@
 // The replays that an operator repeats, or starts with RabbitMQ's tools. On virtual time.
+import { copyOf } from '../../../src/core/queue/deliver/copy.js';
 import { agent, capability, NonRetryableError } from 'muster';
 import { ManualWorld } from 'muster/testing';
 import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
@@ -57,5 +58,32 @@ describe('after an interrupted replay', () => {
   it('the same replay includes a task that has died for the first time', async () => {
     await die(4);
     expect(await replay()).toMatchObject({ redriven: 3 });
+  });
+});
+
+describe('dead letters that are moved to the queue of their tasks', () => {
+  const QUEUE = 'muster.dlq.pay';
+  async function move(): Promise<void> {
+    const { bus } = world.client.instance.ports;
+    const all = await world.until(Promise.all([1, 2, 3].map(() => bus.get(QUEUE))));
+    for (const delivery of all) {
+      await world.until(bus.publish(copyOf(delivery!, '', 'muster.task.pay.p2')));
+      delivery!.ack();
+    }
+    await world.advance(20_000);
+  }
+
+  it('are replayed', async () => {
+    isBankUp = true;
+    await move();
+    expect(ran.sort()).toEqual([1, 2, 3]);
+    expect((await world.until(world.client.deadLetters.list({}))).items).toEqual([]);
+    expect(await world.client.instance.ports.bus.inspect(QUEUE)).toMatchObject({ messages: 0 });
+  });
+
+  it('are replayed once, if their tasks die again', async () => {
+    await move();
+    expect(ran).toHaveLength(3);
+    expect(await world.client.instance.ports.bus.inspect(QUEUE)).toMatchObject({ messages: 3 });
   });
 });

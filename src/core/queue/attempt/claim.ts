@@ -2,6 +2,7 @@
 // paused since. So the agent claims the task, and runs it only if the store responds with a grant for one attempt.
 // After any other response, this file disposes of the message. Used for SDK, HTTP and bus-only agents.
 
+import { isLetterOfTask } from '../dead-letters/message.js';
 import { RETRY_DELAY_MS } from '../../../base/async/retry-call.js';
 import { reportFailure } from '../../../base/async/service.js';
 import { addressOf, COPY_HEADER, sharedQueueOf } from '../../../base/bus/names.js';
@@ -71,6 +72,8 @@ export async function readTask(
   claimer: Pick<Claimer, 'isOver'>,
   { storesFirst = false } = {},
 ): Promise<TaskToClaim | undefined> {
+  // An operator has moved a dead letter to this queue. It returns, and a manager replays it (dead-letters/indexer.ts).
+  if (delivery.message.exchange === '' && isLetterOfTask(delivery.message)) return void delivery.reject();
   let task: TaskToClaim;
   try {
     const decoded = decodeTask(delivery.message, { maxPayload: deps.config.MUSTER_MAX_PAYLOAD });

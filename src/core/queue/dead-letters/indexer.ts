@@ -1,7 +1,11 @@
 // Adds dead letters to the index. The indexer's queue receives a copy of every message that reaches the dead-letter
 // exchange, including those that RabbitMQ dead-letters itself. The copy is acked after indexing, which is idempotent,
 // so a crash in between is harmless.
+//
+// RabbitMQ's tools retry a message by moving it back to its queue. An agent rejects such a dead letter, because only a
+// replay may decide whether its task runs again. The indexer starts that replay.
 
+import { isLetterOfTask } from './message.js';
 import { reportAndWait } from '../../../base/async/retry-call.js';
 import type { Service } from '../../../base/async/service.js';
 import type { Bus, Delivery, Subscription } from '../../../base/bus/port.js';
@@ -39,11 +43,13 @@ export interface LetterIndexerDeps {
   readonly maxPayload: number;
   readonly instance: string;
   readonly emitter: Emitter;
+  /** Starts the replay of these dead letters. */
+  readonly replay: (letters: string[]) => Promise<unknown>;
 }
 
-export function letterIndexer({ ports, taskCommands, emitter, id, config }: CoreInstance): Service {
+export function letterIndexer({ ports, taskCommands, emitter, id, config }: CoreInstance, replay: LetterIndexerDeps['replay']): Service {
   const { MUSTER_PREFIX: prefix, MUSTER_MAX_PAYLOAD: maxPayload } = config;
-  return new LetterIndexer({ ...ports, taskCommands, emitter, prefix, maxPayload, instance: id });
+  return new LetterIndexer({ ...ports, taskCommands, emitter, prefix, maxPayload, instance: id, replay });
 }
 
 export class LetterIndexer implements Service {
@@ -98,12 +104,20 @@ export class LetterIndexer implements Service {
   async #index(batch: readonly Delivery[]): Promise<void> {
     const { letters, emitter, prefix } = this.#deps;
     const read: { delivery: Delivery; letter: DeadLetter }[] = [];
+    const moved: string[] = [];
     for (const delivery of batch) {
-      const queue = queueOf(prefix, delivery.message.routingKey);
+      const { routingKey } = delivery.message;
+      // Its key is the name of a queue. A restricted publisher cannot use the default exchange, which routes such keys.
+      const isMoved = routingKey.startsWith(`${prefix}.task.`) && isLetterOfTask(delivery.message);
+      const queue = queueOf(prefix, isMoved ? routingKey.slice(prefix.length + 1) : routingKey);
       if (queue === undefined) {
         await this.#unrouted(delivery);
         this.#settled.add(delivery);
-      } else read.push({ delivery, letter: readLetter(delivery.message, queue) });
+        continue;
+      }
+      const letter = readLetter(delivery.message, queue);
+      read.push({ delivery, letter });
+      if (isMoved) moved.push(letter.id);
     }
     for (const { delivery, letter } of read) {
       await this.#ensureQueue(delivery, letter);
@@ -111,6 +125,7 @@ export class LetterIndexer implements Service {
       await oweForDeadLetter(this.#deps.tasks, prefix, delivery.message, letter);
     }
     const statuses = await letters.keep(read.map(({ letter }) => letter));
+    if (moved.length > 0) await this.#deps.replay(moved);
     read.forEach(({ delivery, letter }, i) => {
       const { id, capability, reason, queue } = letter;
       if (statuses[i] === 'kept') emitter.emit('letter.kept', { letter: id, capability, reason, queue });

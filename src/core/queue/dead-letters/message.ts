@@ -154,6 +154,9 @@ const INNER_BYTES = 1000;
 /** The overhead of a header in bytes, excluding its name and value. */
 const PER_HEADER = 16;
 
+/** Whether it is the dead letter of a task, and not a message that RabbitMQ or a reader has refused. */
+export const isLetterOfTask = ({ headers }: Pick<IncomingMessage, 'headers'>): boolean => 'x-muster-death' in headers;
+
 /** The id of the dead letter for a task's nth death. */
 export const deadLetterIdOf = (task: string, death: number): string => `${task}:${death}`;
 

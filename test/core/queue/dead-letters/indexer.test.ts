@@ -111,6 +111,7 @@ it('dead-letters a message once, however often the rest of its batch is retried'
   for (const key of ['nobody.knows', 'malformed.submit'])
     await bus.publish({ exchange: exchangeName('index', 'dlx'), routingKey: key, body: Buffer.from(key) });
   const indexer = new LetterIndexer({
+    replay: () => Promise.reject(new Error('No dead letter was moved')),
     agents,
     bus,
     letters,
