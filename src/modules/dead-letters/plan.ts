@@ -1,6 +1,7 @@
 // Plans a replay: reads the tasks, bodies, schemas and agents for a batch of dead letters, and applies rules/plan.ts to
 // each.
 
+import { staleResults } from './rules/stale.js';
 import { Memoized } from '../../base/async/memoized.js';
 import type { IncomingMessage } from '../../base/bus/port.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
@@ -192,6 +193,7 @@ function plannerWith(deps: PlannerDeps, read: ReadBodies, agents: readonly Agent
           stepNotes: isChanged || options.isDryRun ? (await noticeOf(deps, agents, letter, isChanged)).notes : [],
           openUndo: isEdited && letter.task !== undefined ? await openUndoOf(deps, letter.task) : undefined,
           uncertain: isChanged && letter.task !== undefined ? await uncertainSteps(deps, letter.task) : [],
+          stale: isChanged && task !== undefined ? await staleSteps(deps, task, body) : [],
           problems: isAccepted ? [] : problems,
           forgotten: task === undefined && letter.task !== undefined ? await forgotten(letter.task, capability) : [],
           isForced: options.force === true,
@@ -227,6 +229,15 @@ async function uncertainSteps({ workflows, tasks }: PlannerDeps, id: string): Pr
     found.flatMap(({ id, attempt, reason = '' }) => (attempt > 0 && CUT_OFF.includes(reason) ? id : [])),
   );
   return [...uncertain, ...[...failedTasks].flatMap(([step, task]) => (cutOff.has(task) ? step : []))];
+}
+
+/** The finished steps whose results contain a value that the edit has replaced. */
+async function staleSteps(deps: PlannerDeps, { id }: Task, edited: Buffer | undefined): Promise<string[]> {
+  const results = (await replayEffects(deps.workflows, id))?.results;
+  if (!results?.size) return [];
+  const inputIn = async (body: Buffer | undefined) => (await loadUnlessLost(deps, parametersOf(body) ?? {})).parameters;
+  const stored = Buffer.from((await deps.tasks.body(id)) ?? '{}');
+  return staleResults(await inputIn(stored), await inputIn(edited), results);
 }
 
 /** Only for a dry run. A replay checks in replay-one.ts, since a workflow can continue while a batch waits for its rate. */

@@ -37,7 +37,7 @@ beforeAll(async () => {
       if (usd > 5) throw new NonRetryableError('Too much');
     }),
     workflow('invoice', async ({ address }: { address: string }, flow) => {
-      await flow.step('print', () => address);
+      await flow.step('print', () => address.length);
       await flow.step('send', () => Promise.reject(new NonRetryableError('No such address')));
     }),
   ]);

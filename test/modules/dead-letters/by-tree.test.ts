@@ -132,6 +132,34 @@ describe('an edited workflow', () => {
     expect(paid).toEqual([99]);
   });
 
+  describe('whose finished step has returned', () => {
+    async function correct(result: unknown, edited: object = { usd: 50, to: 'ann' }): Promise<string> {
+      const refund = workflow('refund', async (input, flow) => {
+        await flow.step('draft', () => result);
+        await flow.step('pay', () => (isBankUp ? paid.push(input) : Promise.reject(new NonRetryableError('Too much'))));
+      });
+      await agent('till', [refund]).start(world.client);
+      const id = await run('refund', { usd: 5000, to: 'ann' });
+      await edit(id, edited);
+      return id;
+    }
+
+    it.each(['We refund 5000 USD.', { usd: 5000 }])('the replaced value in %j needs force', async (result) => {
+      const id = await correct(result);
+      expect(await replay({ ids: [id] })).toMatchObject({ refused: [{ why: expect.stringContaining("'draft'") }] });
+      expect(await replay({ ids: [id] }, { force: 'checked' })).toMatchObject({ redriven: 1 });
+    });
+
+    it.each<[string, unknown, object?]>([
+      ['an unchanged value', 'Dear ann'],
+      ['the digits within other values', { id: 'a-5000', balance: 15_000, rate: 0.50001 }],
+      ['a value that the edit has moved', 5000, { cents: 5000, to: 'ann' }],
+    ])('%s needs no force', async (_, result, edited) => {
+      await replay({ ids: [await correct(result, edited)] });
+      expect(paid).toHaveLength(1);
+    });
+  });
+
   it.each([
     ['needs force', new Error('The gateway timed out'), 0],
     ['needs no force', new NonRetryableError('No such account'), 1],

@@ -11,6 +11,8 @@ const REFUSALS = ['NonRetryableError', 'NOT_RETRYABLE', 'INVALID_INPUT'];
 export interface ReplayEffects {
   /** They have a result that stays valid. */
   readonly kept: readonly string[];
+  /** The results of `kept`, by name. */
+  readonly results?: ReadonlyMap<string, unknown>;
   /** They have finished, and run again because they followed an undone step. */
   readonly outdated: readonly string[];
   /** Their code has failed, and runs again. */
@@ -42,9 +44,11 @@ export async function replayEffects(workflows: WorkflowStore, id: string): Promi
   const finished = [...progress.steps.values()]
     .filter(({ name, error, undo }) => error === undefined && !undo && !isInternal(name))
     .map(({ name }) => name);
+  // An approval is requested again if the edit changes its question.
+  const kept = finished.filter((name) => !discarded.has(name) && progress.steps.get(name)!.kind !== 'approval');
   return {
-    // An approval is requested again if the edit changes its question.
-    kept: finished.filter((name) => !discarded.has(name) && progress.steps.get(name)!.kind !== 'approval'),
+    kept,
+    results: new Map(kept.map((name) => [name, progress.steps.get(name)!.output])),
     outdated: finished.filter((name) => discarded.has(name)),
     failed,
     uncertain: failed.filter(isUncertain),

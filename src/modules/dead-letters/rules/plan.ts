@@ -21,6 +21,8 @@ export interface PlanInput {
   readonly openUndo?: string | undefined;
   /** The failed steps that may have taken effect, and would take effect again with the edited input. */
   readonly uncertain?: readonly string[];
+  /** The finished steps whose results contain a value that the edit has replaced. */
+  readonly stale?: readonly string[];
   /** The payload's schema violations. */
   readonly problems: readonly string[];
   /** The steps of its workflow that would take effect again, since the records of their tasks have expired. */
@@ -29,7 +31,7 @@ export interface PlanInput {
   readonly expiredResults?: readonly string[];
   /** An approval was given for what the task was before its edit or its move to another capability. */
   readonly needsApproval?: boolean;
-  /** Replay it despite `problems`, `uncertain`, `forgotten`, `expiredResults` and the loss of its run. */
+  /** Replay it despite `problems`, `uncertain`, `stale`, `forgotten`, `expiredResults` and the loss of its run. */
   readonly isForced: boolean;
   /** Replay it although a recovery holds it. */
   readonly isForcedByName?: boolean | undefined;
@@ -105,6 +107,12 @@ export function planLetter(seen: PlanInput): Planned {
     return refuse(
       'forgotten',
       `these steps may have taken effect before they failed, and the edit gives them new idempotency keys: ${uncertain.join(', ')}. Check them, revert any effect, and use --force`,
+    );
+  const stale = seen.stale?.slice(0, 10).map((name) => `'${name}'`) ?? [];
+  if (stale.length > 0 && !isForced)
+    return refuse(
+      'forgotten',
+      `these steps do not run again, and their results contain a value that the edit has replaced: ${stale.join(', ')}. Submit a new task with the edited input, or use --force to keep those results`,
     );
   const repeats = `these steps may take effect twice, since their records have expired: ${forgotten.slice(0, 10).join(', ')}`;
   if (forgotten.length > 0 && !isForced)
