@@ -2,11 +2,13 @@
 --
 -- A ready task has an invitation: its message is published, but it holds no slot and has spent no token. An invitation
 -- counts against later tasks on the same route, which the same agents would take after it. It counts against other
--- routes only briefly, so that busy or absent agents do not block a limit that they share.
+-- routes only briefly, so that busy or absent agents do not block a limit that they share. Against a lower class, it
+-- also counts while an agent has a free slot for its task, and is merely slow to take it.
 
 -- @include core/queue/task/common
 -- @include hash-writes
 -- @include capacity
+-- @lazy core/queue/routing/agents
 
 -- How long an invitation counts against other routes. Four times as long after each refused claim, so that a task
 -- eventually finds a free agent and room at the same time.
@@ -14,6 +16,8 @@ local HOLD_MS, MAX_REFUSALS = 250, 4
 -- How long after its rescue a task keeps its slots from other routes. HOLD_MS would not do: the dispatcher looks for a
 -- free agent for over a second before it queues such a task, and all tasks of the lost agent arrive together.
 local RESCUE_HOLD_MS = 4000
+-- An agent with a free slot that has not taken a task within this time is not going to.
+local SLOW_AGENT_MS = 10000
 -- The invitations per route are twice the agents' slots, within these bounds. Later tasks stay in the wait queue, where
 -- another tenant's task can overtake them.
 local MIN_WINDOW, DEFAULT_WINDOW, MAX_WINDOW = 4, 16, 64
@@ -46,6 +50,19 @@ local function is_held_back(id)
   return stopped[id]
 end
 
+-- Whether an agent that may take a ready task has a free slot. Read once per call.
+local takeable = {}
+local function has_free_agent(id)
+  if takeable[id] == nil then
+    local task = read_task(id)
+    local function load_at(agent) return redis.call('SCARD', KEY.held(agent.instance)) < agent.capacity and 0 or nil end
+    takeable[id] = task.state == 'ready'
+      and not is_held_back(id)
+      and lazy.agents.choose(lazy.agents.offering(task.capability), id, task, load_at) ~= nil
+  end
+  return takeable[id]
+end
+
 -- -> id -> { weight, since, ends, route }. Read once per call.
 local invitations = {}
 local function invitations_of(key)
@@ -65,10 +82,11 @@ local function count_in(tally, id, invitation)
   local ends = invitation.ends
   local is_extended = ends > math.max(now, invitation.since + MIN_RECHECK_MS)
   if is_extended and is_held_back(id) then ends = now end
+  local class = tonumber(string.match(invitation.route, '^%d') or tally.class)
   -- P0 does not wait for the agents of a lower class.
-  if tally.is_urgent and string.match(invitation.route, '^[1-3]') then
-    ends = math.min(ends, invitation.since + HOLD_MS)
-  end
+  if tally.class == 0 and class > 0 then ends = math.min(ends, invitation.since + HOLD_MS) end
+  local is_overtaken = class < tally.class and ends <= now and now < invitation.since + SLOW_AGENT_MS
+  if is_overtaken and has_free_agent(id) then ends = now + HOLD_MS end
   if invitation.route == tally.route then
     tally.own = tally.own + 1
     if invitation.since > tally.newest then tally.newest = invitation.since end
@@ -83,12 +101,12 @@ end
 -- The invitations that count against a task on `route`, or on any route. Tasks without an invitation share a tally, so
 -- that a batch does not count the window once per task.
 local tallies = {}
-local function tally_for(key, id, route, is_urgent)
+local function tally_for(key, id, route, class)
   local all = invitations_of(key)
-  local shared, name = not all[id] and tallies[key] or {}, route or is_urgent
+  local shared, name = not all[id] and tallies[key] or {}, route or class
   if not shared[name] then
     local tally =
-      { route = route, is_urgent = is_urgent, slots = 0, tokens = 0, own = 0, newest = 0, changes_at = math.huge }
+      { route = route, class = class, slots = 0, tokens = 0, own = 0, newest = 0, changes_at = math.huge }
     for other, invitation in pairs(all) do
       if other ~= id then count_in(tally, other, invitation) end
     end
@@ -151,7 +169,7 @@ end
 -- What a limit has promised to other tasks than this one. Without `route`, only what counts against all routes.
 -- -> slots, tokens, how many of the slots are on the route, and the ms until that may have changed by itself
 local function promised(key, id, task, route)
-  local tally = tally_for(key, lender_at(key, task) or id, route, tonumber(task.priority) == 0)
+  local tally = tally_for(key, lender_at(key, task) or id, route, tonumber(task.priority))
   local slots, tokens, own, newest, changes_at = tally.slots, tally.tokens, tally.own, tally.newest, tally.changes_at
   if own > 0 then
     changes_at = math.min(changes_at, now + math.max(MIN_RECHECK_MS, math.min(3 * (now - newest), MAX_RECHECK_MS)))
