@@ -109,7 +109,7 @@ export class Blobs {
     throw BlobMissing(ref.blob, store.url);
   }
 
-  /** Keeps the artifacts to which this JSON refers for as long as the task. Returns undefined if there are none. */
+  /** Keeps the artifacts to which this JSON refers for as long as the task, or another referrer. Returns undefined if there are none. */
   keepFor(task: string, json: string): Promise<unknown> | undefined {
     const subjects = rootsOfArtifactsIn(json).map((root) => `blobs:${root}` as const);
     return subjects.length === 0 ? undefined : this.#retention?.refer(task, subjects);

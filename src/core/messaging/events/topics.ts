@@ -2,6 +2,8 @@
 //
 // Invariant: publish() resolves only after the broker has confirmed the event.
 
+import { reportFailure } from '../../../base/async/service.js';
+import { eventsReferrer } from '../../ports/retention/store.js';
 import { Backlog } from '../../../base/async/backlog.js';
 import type { OutgoingMessage } from '../../../base/bus/port.js';
 import { eventKey, exchangeName } from '../../../base/bus/topology.js';
@@ -109,7 +111,7 @@ export class TopicPublisher {
     data: unknown,
     { traceparent: parent, traceExtras, ...about }: EventOrigin = {},
   ): Promise<void> {
-    const { ports, config, id, modules } = this.#instance;
+    const { ports, config, id, modules, blobs, emitter } = this.#instance;
     checkOwnTopic(topic, modules.eventNames);
     // The events of a task belong to accepted work.
     if (about.root === undefined) this.#instance.watermark.checkServers();
@@ -133,6 +135,11 @@ export class TopicPublisher {
         appId: 'muster',
       }),
     );
+    if (!body.includes('"blob":')) return;
+    // The event is published, so a failure must not make the caller repeat it.
+    await blobs
+      .keepFor(eventsReferrer(ports.clock.now()), body.toString())
+      ?.catch((error) => reportFailure(emitter, 'keep the artifacts of an event', error));
   }
 
   /** Publishes a message that may have no receiver, in the order of the calls. */

@@ -32,6 +32,11 @@ export type SavedPeriod = (typeof SAVED_PERIODS)[number];
 /** What a task can refer to: the artifacts of a tree, a session or a thread. */
 export type Subject = `${'blobs' | 'session' | 'thread'}:${string}`;
 
+/** Besides tasks, sessions and events refer to artifacts. No task id begins with '#'. */
+export const SESSION_REFERRER = '#session:';
+/** Stands for all events of one day, because nothing records which of them still wait in a queue. */
+export const eventsReferrer = (now: number): string => `#events:${Math.floor(now / 86_400_000)}`;
+
 export interface Referred {
   readonly subject: Subject;
   /** Its oldest referrers, up to a limit. `ageMs`: the time since the task first referred to it. */

@@ -1,5 +1,6 @@
 // client.sessions: a shared record of findings, questions and proposed actions for agents that investigate together.
 
+import { SESSION_REFERRER } from '../../../core/ports/retention/store.js';
 import type { z } from 'zod';
 import type { Call, Calls } from '../../../base/calls.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
@@ -128,6 +129,7 @@ export class Sessions {
       const digest = digestOf([by, topic, context, ...ownPolicy]);
       const { tenant } = owner;
       const session = { topic, context, digest, focus, policy, tenant, ...marked(this.#deps.callerContext.mark) };
+      await this.#instance.blobs.keepFor(SESSION_REFERRER + stored, JSON.stringify(context));
       const answer = await ports.sessions.start(stored, by, session);
       if (answer !== 'started') requireOwn('session', id, await ports.sessions.ownerOf(stored), owner);
       if (answer === 'exists') throw SessionExists(id);
@@ -492,6 +494,7 @@ export class Session {
     const spec = { name: `session.${name}`, content: [this.id, content], target: this.id, mayVary };
     return calls.once({ ...spec, by: participant.identity }, async (call) => {
       if (name !== 'read') await markWritten(this.#instance, this.id, callerContext);
+      await this.#instance.blobs.keepFor(SESSION_REFERRER + this.id, JSON.stringify(content ?? null));
       return write(call);
     });
   }

@@ -87,6 +87,25 @@ describe('an artifact', () => {
     expect(artifacts()).toEqual([]);
   });
 
+  it('in a session outlives its tree, and is deleted after the session', async () => {
+    const session = await world.until(world.client.sessions.start('audit', { context: { file } }));
+    await pass(20 * HOUR);
+    await world.until(session.update((context) => ({ ...context, seen: true })).then(() => undefined));
+    await pass(11 * HOUR);
+    expect([await world.client.task(exported), artifacts().length]).toEqual([undefined, 1]);
+    await pass(20 * HOUR);
+    expect(artifacts()).toEqual([]);
+  });
+
+  it('in an event on a topic outlives its tree, and is deleted when the event can no longer wait', async () => {
+    await world.until(world.client.publish('exported', file));
+    await pass(31 * HOUR);
+    expect([await world.client.task(exported), artifacts().length]).toEqual([undefined, 1]);
+    await world.advance(30 * DAY);
+    await pass(4 * HOUR);
+    expect(artifacts()).toEqual([]);
+  });
+
   it('is kept for a dead letter', async () => {
     isServerUp = false;
     const id = await start('mail', file);
