@@ -1,5 +1,6 @@
 // client.triggers: work that starts when something fails, a webhook or message arrives, or an event is published.
 
+import { earlierFilters } from './rules.js';
 import { reportFailure } from '../../../base/async/service.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { isLoopback } from '../../../base/net/loopback.js';
@@ -89,10 +90,12 @@ export class Triggers {
         topicOf(before?.spec) === topicOf(checked) ? (before ?? {}) : {};
       const wasRemoved = before === undefined && (await ports.triggers.receipt(name, [REMOVAL.key])) !== undefined;
       const generation = wasRemoved ? ports.names.name(8) : before?.generation;
+      const setAt = await ports.schedules.now();
+      const earlier = earlierFilters(before, checked, setAt);
       const next: StoredTrigger = {
         spec: checked,
         setBy: by,
-        setAt: await ports.schedules.now(),
+        setAt,
         isLocal,
         failures: 0,
         fired,
@@ -101,6 +104,7 @@ export class Triggers {
         ...(endedAt !== undefined && { endedAt }),
         ...(generation !== undefined && { generation }),
         ...(topicOf(checked) !== undefined && { queue, isSubscribed }),
+        ...(earlier !== undefined && { earlier }),
       };
       if (!(await this.#swap(name, before, next))) continue;
       emitter.emit('trigger.set', { trigger: name, capability: task.capability, by });

@@ -7,6 +7,8 @@
 // the two, the redelivery finds the same work. The receipt recognizes a redelivery after that work has been deleted.
 // Before both, the delivery reserves its id, so that another body under that id fails instead of counting as a duplicate.
 
+import { propertyOf } from '../../../base/errors/record.js';
+import { REFILTERED } from './rules.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { errorMessage } from '../../../base/errors/record.js';
@@ -157,12 +159,16 @@ async function actAndAnswer(
 
 async function act(instance: TriggerHost, trigger: StoredTrigger<EventTrigger>, incoming: Incoming): Promise<Acted> {
   const { spec } = trigger;
-  const ignored = reasonToIgnore(spec, incoming) ?? loopProblem(spec.name, incoming.cause?.triggers ?? []);
-  if (ignored !== undefined && !keepsUnmatched(spec, incoming)) return { outcome: 'ignored', reason: ignored };
+  const reasonUnder = (definition: EventTrigger) =>
+    reasonToIgnore(definition, incoming) ?? loopProblem(spec.name, incoming.cause?.triggers ?? []);
+  const ignored = reasonUnder(spec);
+  const wasWanted = ignored !== undefined && reasonUnder(definitionAtPublication(trigger, incoming)) === undefined;
+  if (ignored !== undefined && !wasWanted && !keepsUnmatched(spec, incoming))
+    return { outcome: 'ignored', reason: ignored };
   const tenant = tenantOf(spec, incoming);
   if (tenant !== undefined && (await isErased(instance.ports, tenant)))
     return { outcome: 'ignored', reason: `the tenant ${tenant} was erased; 'muster tenant create' admits it again` };
-  if (ignored !== undefined) return { obstacle: 'invalid', reason: ignored };
+  if (ignored !== undefined) return { obstacle: 'invalid', reason: wasWanted ? `${REFILTERED}: ${ignored}` : ignored };
   const { receipts, task } = await findReceipts(instance, trigger, incoming.receipts, tenant);
   if (task !== undefined) {
     const isSame = await claimId(instance, spec, receipts, workIfValid(spec, incoming));
@@ -174,6 +180,12 @@ async function act(instance: TriggerHost, trigger: StoredTrigger<EventTrigger>, 
   return work.action === 'send'
     ? send(instance, spec, work.send, { ...incoming, receipts })
     : start(instance, spec, work.task, { ...incoming, receipts });
+}
+
+/** An event that does not state its time has the current definition. */
+function definitionAtPublication({ spec, earlier }: StoredTrigger<EventTrigger>, { event }: Incoming): EventTrigger {
+  const filter = earlier?.find(({ until }) => Date.parse(String(propertyOf(event, 'at'))) < until);
+  return filter === undefined ? spec : { ...spec, when: { ...spec.when, match: filter.match } };
 }
 
 /**

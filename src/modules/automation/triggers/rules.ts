@@ -1,5 +1,6 @@
 // When a trigger submits a task, when it stops, and how loops of triggers end. Pure functions.
 
+import { isDeepStrictEqual } from 'node:util';
 import { subscriptionQueue } from '../../../base/bus/topology.js';
 import type { Config } from '../../../base/process/config.js';
 import { isoTime } from '../../../base/time/clock.js';
@@ -43,6 +44,18 @@ export const keepsUnmatched = (
 ): boolean => ('queue' in when ? when.unmatched !== 'drop' : isAccepted);
 
 export const RETIRED = 'the trigger was removed or given another topic while the event waited';
+
+export const REFILTERED = "the trigger's filter was changed while the event waited";
+/** How long an event waits in the queue of a trigger. */
+const MAX_WAIT_MS = 30 * 24 * HOUR_MS;
+
+/** The earlier filters of a trigger that gets the definition `next` at `now`. */
+export function earlierFilters(before: StoredTrigger | undefined, next: CheckedTrigger, now: number): StoredTrigger['earlier'] {
+  const when = before?.spec.when;
+  if (when === undefined || !('topic' in when) || !('topic' in next.when) || when.topic !== next.when.topic) return undefined;
+  const kept = before!.earlier?.filter(({ until }) => until > now - MAX_WAIT_MS);
+  return isDeepStrictEqual(when.match, next.when.match) ? kept : [...(kept ?? []), { match: when.match, until: now }];
+}
 
 /** A trigger on `#` would otherwise react to its own deliveries. */
 export const OF_DELIVERIES: readonly string[] = ['trigger.fired', 'trigger.failed'];

@@ -133,3 +133,24 @@ it.each(['changed', 'removed'])('keeps the matching backlog of a %s trigger for 
   expect(await manual.client.tasks(task)).toHaveLength(15);
   await manual.close();
 });
+
+it('keeps the waiting events that only an earlier filter accepts for a replay', async () => {
+  const manual = await ManualWorld.open();
+  const { triggers, deadLetters } = manual.client;
+  const accept = (colour: string, most_per_minute: number) => {
+    const when = { topic: 'lamp', match: `\${event.data} == '${colour}'` };
+    return manual.until(triggers.set({ name: 'a', when, task: { capability: 'work' }, most_per_minute }));
+  };
+  const publish = async (...colours: string[]) => {
+    for (const colour of colours) await manual.until(manual.client.publish('lamp', colour));
+    await manual.advance(1000);
+  };
+  await accept('red', 1);
+  await publish('red', 'red', 'red', 'green', 'blue');
+  await accept('green', 100);
+  await publish('red');
+  await manual.advance(90_000);
+  expect((await triggers.get('a'))?.fired).toBe(2);
+  expect((await manual.until(deadLetters.list({}))).items).toHaveLength(2);
+  await manual.close();
+});
