@@ -41,6 +41,12 @@ export const MessageTooLarge = defineError(
   (bytes: number) =>
     `A message of ${bytes} bytes can become neither work nor a dead letter, so it stays in its queue. Add a blob store, or raise MUSTER_MAX_PAYLOAD.`,
 );
+export const DeliveryNotKept = defineError(
+  'PAYLOAD_TOO_LARGE',
+  { status: 413, retryable: false },
+  (why: string) =>
+    `The delivery must wait (${why}), but is too large to keep. Nothing was started; deliver it again later, or add a blob store.`,
+);
 export const HookFailed = defineError(
   'DELIVERY_FAILED',
   { status: 422, retryable: false },

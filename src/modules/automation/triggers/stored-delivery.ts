@@ -1,6 +1,9 @@
 // A delivery that cannot become work when it arrives is stored as a task of DELIVERY_CAPABILITY. Managers run that task
 // with the trigger's current definition, so it has the retries, dead letters and replays of any task.
 
+import { decompress } from '../../../base/json/body.js';
+import { DeliveryNotKept } from './errors.js';
+import { gzipSync } from 'node:zlib';
 import { exponentialMs } from '../../../base/async/backoff.js';
 import type { RetryPolicy } from '../../../base/async/retry.js';
 import type { Service } from '../../../base/async/service.js';
@@ -102,9 +105,12 @@ export async function storeDelivery(
     retired: incoming.retired,
     ...ownedBy(incoming.tenant),
   };
+  const content = await contentOf(instance, incoming, about);
+  // The sender of a failed delivery gets an error anyway, and a corrected trigger may read less.
+  if (outcome !== 'failed' && lostPath(spec, content) !== undefined) throw DeliveryNotKept(blocked.reason);
   const task = {
     capability: DELIVERY_CAPABILITY,
-    parameters: { ...about, ...(await contentOf(instance, incoming, about)) } as unknown as Json,
+    parameters: { ...about, ...content } as unknown as Json,
     tenant: tenantOf(spec, incoming),
     labels: labelsOfDelivery(name, cause?.triggers ?? []),
     retry: RETRY,
@@ -133,9 +139,15 @@ async function contentOf({ values }: TriggerHost, given: Undelivered, about: obj
   // A task's input has a lower limit of nesting than a body.
   const text = given.text ?? (jsonLoss({ event }) === undefined ? undefined : JSON.stringify(event));
   const { event: kept, partial } = trim(text ?? event, bytes);
-  if (partial.length > 0) return { event: kept, partial: partial.map((path) => [...path]) };
-  return text === undefined ? { event } : { text };
+  if (partial.length === 0) return text === undefined ? { event } : { text };
+  const packed = { bytes: gzipSync(text ?? JSON.stringify(event)).toString('base64'), encoding: 'gzip' };
+  if (JSON.stringify(packed).length <= bytes) return packed;
+  return { event: kept, partial: partial.map((path) => [...path]) };
 }
+
+/** A path that the trigger reads, and that was too large to store. */
+const lostPath = (spec: EventTrigger, { event, partial = [] }: Content) =>
+  pathsRead(spec).find((path) => !isKept({ event, partial }, path));
 
 /** Runs stored deliveries one at a time, since each may be large. */
 export function deliveryWorker(instance: TriggerHost, settling: SettleDeps): Service {
@@ -198,10 +210,9 @@ async function run(instance: TriggerHost, { grant, message, traceparent }: Claim
 }
 
 function eventOf(spec: EventTrigger, stored: StoredDelivery, { tenant }: TaskMessage, maxBytes: number): ReadJson {
-  const { event, partial = [] } = stored;
   const read = readStored(spec, stored, maxBytes);
   if ('problem' in read) return { problem: `${UNREADABLE}: ${read.problem}` };
-  const lost = pathsRead(spec).find((path) => !isKept({ event, partial }, path));
+  const lost = lostPath(spec, stored);
   if (lost !== undefined)
     return {
       problem: `${['event', ...lost].join('.')} was too large to store; read smaller fields, or add a blob store and deliver it again`,
@@ -215,7 +226,12 @@ function eventOf(spec: EventTrigger, stored: StoredDelivery, { tenant }: TaskMes
 
 function readStored(spec: EventTrigger, stored: StoredDelivery, maxBytes: number): ReadJson {
   if (stored.message !== undefined) return readStoredBody(spec, stored, stored.message, maxBytes);
-  return stored.text === undefined ? { value: stored.event } : readJson(quoteLongNumbers(stored.text));
+  // An `event` or `text` that an operator has added wins over the original.
+  const { event, text, bytes } = stored;
+  if (text !== undefined) return readJson(quoteLongNumbers(text));
+  if (event !== undefined || bytes === undefined) return { value: event };
+  const plain = decompress(Buffer.from(bytes, 'base64'), { contentEncoding: 'gzip', maxBytes });
+  return 'problem' in plain ? plain : readJson(quoteLongNumbers(plain.bytes.toString()));
 }
 
 /** The id of a message follows the current definition, and its corrected body. */

@@ -1,4 +1,5 @@
 // No delivery that matches is lost: it ends as work, a duplicate or a dead letter. In memory, on virtual time.
+import { randomBytes } from 'node:crypto';
 import * as fc from 'fast-check';
 import { storeReader } from '../../../../src/app/stores.js';
 import { StoreUnavailable } from '../../../../src/base/errors/errors.js';
@@ -185,6 +186,35 @@ it('keeps a large delivery whole for a replay', async () => {
   await replay();
   expect(await inputs()).toEqual(['file-199999']);
   await world.close();
+});
+
+describe('without a blob store, a large delivery that waits for the rate limit', () => {
+  const noise = randomBytes(1_100_000).toString('base64');
+  async function postSecond(event: object, field: string) {
+    const { world, client, set, post, inputs } = await open();
+    jest.spyOn(client.instance.values, 'maxBytes').mockResolvedValue(client.instance.config.MUSTER_MAX_PAYLOAD);
+    await set({ task: { capability: 'work', parameters: `\${event.${field}}` }, most_per_minute: 1 });
+    try {
+      await post({ files: ['first'], name: 'first' });
+      await post(event);
+      await world.advance(2 * MINUTE_MS);
+      return await inputs();
+    } finally {
+      await world.close();
+    }
+  }
+
+  it('is kept whole', async () => {
+    expect(await postSecond({ files: Array(120_000).fill('src/index.ts') }, 'files.length')).toContain(120_000);
+  });
+
+  it('is kept without a field that cannot be compressed, and that the trigger does not read', async () => {
+    expect(await postSecond({ noise, name: 'second' }, 'name')).toContain('second');
+  });
+
+  it('is refused if the trigger reads that field', async () => {
+    await expect(postSecond({ files: [noise] }, 'files.length')).rejects.toMatchObject({ code: 'PAYLOAD_TOO_LARGE' });
+  });
 });
 
 it('does not loop on the events of its own stored deliveries', async () => {
