@@ -2,7 +2,8 @@
 //
 // A task or run keeps the request of the message from which it was stored. Each time it ends, that request becomes due
 // in the same step. A request leaves the outbox only through settleReplies(), and until then neither retention, a purge
-// nor the archive removes its task.
+// nor the archive removes its task. The exception is a purge of a task whose reply has failed to reach the queue of a
+// single process (timers/review.lua).
 
 /** How long a manager has to publish a reserved reply. */
 export const RESERVED_MS = 10_000;

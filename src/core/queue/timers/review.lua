@@ -46,6 +46,17 @@ local function is_below_unfinished(id, run)
   end
 end
 
+-- The reply that a task or run still owes, if it is the only one and has failed to reach the queue of a single process.
+-- Such a queue may be gone permanently. -> its entry in the outbox | nil
+local function abandoned_reply(id, run)
+  local key, field = owed_replies(id)
+  local request = keeps_request[id] or run.state and redis.call('HGET', key, RUN.reply)
+  if not request or redis.call('HGET', key, field) ~= '1' then return nil end
+  local entry = encode_task_entry(id, request)
+  local is_of_process = string.find(cjson.decode(request).queue, '%.replies%.[^:]+:')
+  return is_of_process and redis.call('HEXISTS', KEY.failedReplies, entry) == 1 and entry or nil
+end
+
 -- -> whether the run is dealt with
 local function purge(id, run)
   if run.half_deleted then return is_dry or delete_run(id, run) end
@@ -53,15 +64,22 @@ local function purge(id, run)
   local waits = letter_check(id, run, is_queued)
   if waits == nil then return false end
   if run.state then redis.call('HDEL', KEY.run(id), RUN.letters_checked) end
+  local abandoned = owes_reply[id] and abandoned_reply(id, run)
+  local is_owed = owes_reply[id] and not abandoned
   if waits == true or not waits and not run.state and is_queued(id) then
     queued = queued + 1
   elseif waits then
     replayable = replayable + 1
-  elseif owes_reply[id] or is_read(id) or is_below_unfinished(id, run) or has_stopping_task(id) then
+  elseif is_owed or is_read(id) or is_below_unfinished(id, run) or has_stopping_task(id) then
     needed = needed + 1
   else
     runs, tasks = runs + 1, tasks + (run.state and redis.call('LLEN', members_of(id, run)) or 1)
-    return is_dry or delete_run(id, run)
+    if is_dry then return true end
+    if abandoned then
+      redis.call('ZREM', KEY.replies, abandoned)
+      redis.call('HDEL', KEY.failedReplies, abandoned)
+    end
+    return delete_run(id, run)
   end
   return true
 end

@@ -11,7 +11,7 @@ export function replyNeeds(failed: readonly FailedReply[]): Need[] {
     kind: 'reply_failing',
     title: `Queue ${queue} has not accepted the replies to ${isMore ? 'at least ' : ''}${count(replies.length, 'message')}`,
     detail: replies[0]!.problem,
-    note: 'Managers keep the replies and their tasks, and retry at least every five minutes. To discard the replies, declare the queue, and delete it once they have arrived.',
+    note: 'Managers keep the replies and their tasks, and retry at least every five minutes. To discard the replies, declare the queue, and delete it once they have arrived. For the queue of a single process, muster purge discards them with their tasks.',
     count: replies.length,
     ...(isMore && { count_is_more: true as const }),
     command: 'muster doctor',
