@@ -10,7 +10,15 @@ describe('jsonLoss', () => {
     ['a valid Date', { at: new Date(0) }],
     ['an object that defines its JSON', { a: { toJSON: () => 1, b: new Map() } }],
     ['a toJSON that returns a Date', { toJSON: () => ({ at: new Date(0) }) }],
-    ['a toJSON that copies its methods', { a: 1, toJSON() { return { ...this }; } }],
+    [
+      'a toJSON that copies its methods',
+      {
+        a: 1,
+        toJSON() {
+          return { ...this };
+        },
+      },
+    ],
     ['a Buffer and a URL', [Buffer.from('a'), new URL('http://a')]],
     ['an object without a prototype', Object.assign(Object.create(null), { a: 1 })],
     ['64 levels', deep(64)],

@@ -1,6 +1,5 @@
 // The background services of a manager. All managers run them concurrently, so each service must be safe under that.
 
-import { beginReplay } from '../../modules/dead-letters/replays/begin.js';
 import { repeat, type Service } from '../../base/async/service.js';
 import { isStandIn } from '../../base/instances.js';
 import { blobSweeper } from '../../core/data/blobs/sweeper.js';
@@ -48,6 +47,7 @@ import { threadArchiver } from '../../modules/collaboration/threads/archiver.js'
 import { voteCloser } from '../../modules/collaboration/votes/closer.js';
 import { databaseServices } from '../../modules/database/services.js';
 import { indexSyncOf } from '../../modules/dead-letters/dead-letters.js';
+import { beginReplay } from '../../modules/dead-letters/replays/begin.js';
 import { replayRunner } from '../../modules/dead-letters/replays/runner.js';
 import { archiveServices } from '../../modules/storage/archive/archiver.js';
 import { configurationKeeper } from '../../modules/storage/configuration/keeper.js';

@@ -1,8 +1,5 @@
 // A LangGraph.js checkpointer that keeps graph state in Muster's store.
 
-import { systemClock } from '../../base/time/clock.js';
-import { Cache } from '../../base/cache.js';
-import { GraphThreadChanged } from './graphs/errors.js';
 import type { RunnableConfig } from '@langchain/core/runnables';
 import {
   BaseCheckpointSaver,
@@ -21,8 +18,9 @@ import {
 } from '@langchain/langgraph-checkpoint';
 import type { Client } from '../../app/client/client.js';
 import { graphStoreOf } from '../../app/integrations.js';
+import { Cache } from '../../base/cache.js';
 import { InvalidInput, NotSupported, PayloadTooLarge } from '../../base/errors/errors.js';
-import { systemRandom } from '../../base/time/clock.js';
+import { systemClock, systemRandom } from '../../base/time/clock.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import { servicesOf } from '../../core/adapter/index.js';
@@ -32,6 +30,7 @@ import { tenantName } from '../../core/ports/tenants/contract.js';
 import { isForeign, type Owned, ownedBy, requireOwn } from '../../core/queue/submit/tenant-names.js';
 import { LeaseLost } from '../../core/queue/task/errors.js';
 import { strictest, type Untrusted } from '../../core/queue/task/untrusted/contract.js';
+import { GraphThreadChanged } from './graphs/errors.js';
 import { givenName, tenantPrefix } from './graphs/names.js';
 import type { CheckpointName, GraphStore, StoredCheckpoint, Token } from './graphs/store.js';
 import type { CheckpointStore } from './graphs/turn-store.js';

@@ -1,7 +1,6 @@
 // Plans a replay: reads the tasks, bodies, schemas and agents for a batch of dead letters, and applies rules/plan.ts to
 // each.
 
-import { staleResults } from './rules/stale.js';
 import { Memoized } from '../../base/async/memoized.js';
 import type { IncomingMessage } from '../../base/bus/port.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
@@ -18,6 +17,7 @@ import { type LetterDeps, type LetterWithBody, readBodies } from './find.js';
 import { loadUnlessLost, parametersOf } from './large-input.js';
 import { isGraph, noticeOf } from './notice.js';
 import { type PlanInput, type Planned, planLetter, planSuperseded, refuse, revivedWith } from './rules/plan.js';
+import { staleResults } from './rules/stale.js';
 import { schemaChecks } from './schema.js';
 
 /** The capability, agent or release to which a replay redirects tasks. */

@@ -2,10 +2,10 @@
 // atomic store operation that also invalidates the dead letter, so a replay can be interrupted and restarted at any
 // time. The restarted replay leaves out the tasks that have died again since the first began.
 
-import { digestOf } from '../../base/json/digest.js';
 import type { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
+import { digestOf } from '../../base/json/digest.js';
 import { splitTaskId } from '../../base/names.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { deadLetterIdOf } from '../../core/queue/dead-letters/message.js';

@@ -5,7 +5,10 @@ import { VirtualWorld } from '../virtual-world.js';
 let w: VirtualWorld;
 beforeEach(async () => {
   w = await VirtualWorld.open();
-  await w.join('ann', capability('work').handle((ms) => w.sleep(ms as number).then(() => 'done')));
+  await w.join(
+    'ann',
+    capability('work').handle((ms) => w.sleep(ms as number).then(() => 'done')),
+  );
 });
 afterEach(() => w.close());
 

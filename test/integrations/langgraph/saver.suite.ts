@@ -24,7 +24,9 @@ export function testSaver(open: () => Promise<{ readonly client: Client; close()
   deltaChannelHistoryTests(initializer);
 
   describe('a thread', () => {
-    const State = Annotation.Root({ said: Annotation<string[]>({ reducer: (a, b) => [...a, ...b], default: () => [] }) });
+    const State = Annotation.Root({
+      said: Annotation<string[]>({ reducer: (a, b) => [...a, ...b], default: () => [] }),
+    });
     const open = async () =>
       new StateGraph(State)
         .addNode('echo', ({ said }) => ({ said: [`${said.at(-1)}!`] }))

@@ -577,6 +577,8 @@ describe('every operation', () => {
     expect((await call('findCheckpoint', { body: thread })).body).toEqual({});
     expect((await call('saveCheckpoint', { body: { ...thread, ...checkpoint } })).status).toBe(204);
     expect((await call('findCheckpoint', { body: thread })).body).toEqual(stored);
+    const rival = { ...thread, ...checkpoint, id: 'rival', checkpoint: { text: '', uses: [], follows: '' } };
+    expect((await call('saveCheckpoint', { body: rival })).body.code).toBe('GRAPH_THREAD_CHANGED');
     expect((await call('deleteCheckpoints', { body: thread })).status).toBe(204);
     expect((await say('reportSpending', held, { used: { usd: 5 } })).body.code).toBe('BUDGET_SPENT');
     expect((await say('completeTask', held, { output: 'cloth' })).status).toBe(204);

@@ -150,9 +150,9 @@ describe('an edited workflow', () => {
       expect(await replay({ ids: [id] }, { force: 'checked' })).toMatchObject({ redriven: 1 });
     });
 
-    it.each<[string, unknown, object?]>([
-      ['an unchanged value', 'Dear ann'],
-      ['the digits within other values', { id: 'a-5000', balance: 15_000, rate: 0.50001 }],
+    it.each<[string, unknown, object | undefined]>([
+      ['an unchanged value', 'Dear ann', undefined],
+      ['the digits within other values', { id: 'a-5000', balance: 15_000, rate: 0.50001 }, undefined],
       ['a value that the edit has moved', 5000, { cents: 5000, to: 'ann' }],
     ])('%s needs no force', async (_, result, edited) => {
       await replay({ ids: [await correct(result, edited)] });

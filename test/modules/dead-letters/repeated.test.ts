@@ -1,7 +1,8 @@
 // The replays that an operator repeats, or starts with RabbitMQ's tools. On virtual time.
-import { copyOf } from '../../../src/core/queue/deliver/copy.js';
+
 import { agent, capability, NonRetryableError } from 'muster';
 import { ManualWorld } from 'muster/testing';
+import { copyOf } from '../../../src/core/queue/deliver/copy.js';
 import { DeadLetters } from '../../../src/modules/dead-letters/dead-letters.js';
 import type { ReplayOptions } from '../../../src/modules/dead-letters/replay.js';
 

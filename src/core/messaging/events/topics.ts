@@ -2,9 +2,8 @@
 //
 // Invariant: publish() resolves only after the broker has confirmed the event.
 
-import { reportFailure } from '../../../base/async/service.js';
-import { eventsReferrer } from '../../ports/retention/store.js';
 import { Backlog } from '../../../base/async/backlog.js';
+import { reportFailure } from '../../../base/async/service.js';
 import type { OutgoingMessage } from '../../../base/bus/port.js';
 import { eventKey, exchangeName } from '../../../base/bus/topology.js';
 import { InvalidInput, PayloadTooLarge, Throttled } from '../../../base/errors/errors.js';
@@ -14,6 +13,7 @@ import { isTopic, limitKey } from '../../../base/names.js';
 import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { currentExtras } from '../../../base/telemetry/tracing.js';
 import type { CoreInstance } from '../../instance.js';
+import { eventsReferrer } from '../../ports/retention/store.js';
 import type { Untrusted } from '../../queue/task/untrusted/contract.js';
 import { publishSpan } from '../../spans.js';
 import { EVENT_NUMBER } from './publish.js';

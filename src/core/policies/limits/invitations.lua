@@ -105,8 +105,7 @@ local function tally_for(key, id, route, class)
   local all = invitations_of(key)
   local shared, name = not all[id] and tallies[key] or {}, route or class
   if not shared[name] then
-    local tally =
-      { route = route, class = class, slots = 0, tokens = 0, own = 0, newest = 0, changes_at = math.huge }
+    local tally = { route = route, class = class, slots = 0, tokens = 0, own = 0, newest = 0, changes_at = math.huge }
     for other, invitation in pairs(all) do
       if other ~= id then count_in(tally, other, invitation) end
     end

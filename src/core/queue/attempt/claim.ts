@@ -2,7 +2,6 @@
 // paused since. So the agent claims the task, and runs it only if the store responds with a grant for one attempt.
 // After any other response, this file disposes of the message. Used for SDK, HTTP and bus-only agents.
 
-import { isLetterOfTask } from '../dead-letters/message.js';
 import { RETRY_DELAY_MS } from '../../../base/async/retry-call.js';
 import { reportFailure } from '../../../base/async/service.js';
 import { addressOf, COPY_HEADER, sharedQueueOf } from '../../../base/bus/names.js';
@@ -16,6 +15,7 @@ import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { type Clock, sleep } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
 import type { Task, TaskMessage } from '../../tasks/contract.js';
+import { isLetterOfTask } from '../dead-letters/message.js';
 import { expiryOf, messageFingerprint } from '../deliver/envelope.js';
 import { type DecodedTask, decodeTask } from '../deliver/read-message.js';
 import { checkedReplyRequest, replyRequestOf } from '../replies/request.js';

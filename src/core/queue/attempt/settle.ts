@@ -54,7 +54,10 @@ export interface EndedAttempt {
   /** The instance that ran it, and its agent. */
   readonly holder: string;
   readonly agent: string;
-  readonly message: Pick<TaskMessage, 'retry' | 'tenant' | 'workflow_type' | 'parameters' | 'step' | 'labels' | 'deadline_at' | 'deadline_ms'>;
+  readonly message: Pick<
+    TaskMessage,
+    'retry' | 'tenant' | 'workflow_type' | 'parameters' | 'step' | 'labels' | 'deadline_at'
+  >;
   readonly root?: string | undefined;
   /** The retry policy that the agent declares for the capability. The task's policy takes precedence. */
   readonly offered: RetryPolicy | undefined;
@@ -121,7 +124,7 @@ export async function settleAttempt(
   const isUnstarted = 'isUnstarted' in end ? end.isUnstarted : undefined;
   // Only a task of a run can have dependents.
   const span = isCompleted && id.includes('.') ? attempt.span : undefined;
-  const isSaved = isCompleted && backup !== undefined && (await maySave(deps, attempt)) ? true : undefined;
+  const isSaved = isCompleted && backup !== undefined && maySave(message, clock.now()) ? true : undefined;
   let settlement: Settlement = { id, token, holder, verdict, isUnstarted, span, isSaved, assigns };
   for (let tries = 1; ; tries++) {
     try {
@@ -145,12 +148,8 @@ export async function settleAttempt(
 }
 
 /** A saved result is final, so a late one must not be saved. */
-async function maySave(deps: Omit<SettleDeps, 'taskCommands'>, attempt: EndedAttempt): Promise<boolean> {
-  const { id, message } = attempt;
-  if (undoneBy(message.parameters) !== undefined) return false;
-  if ((message.deadline_at ?? message.deadline_ms) === undefined) return true;
-  const deadline = (await whileSettling(deps, attempt, () => deps.tasks.find(id)))?.deadline_at;
-  return deadline === undefined || Date.parse(deadline) > deps.clock.now();
+function maySave({ parameters, deadline_at: deadline }: EndedAttempt['message'], now: number): boolean {
+  return undoneBy(parameters) === undefined && (deadline === undefined || Date.parse(deadline) > now);
 }
 
 /** An error's FINAL_ADVICE applies only if the task has been retried, or if its handler did not rule out the retry. */

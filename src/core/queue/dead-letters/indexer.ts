@@ -5,7 +5,6 @@
 // RabbitMQ's tools retry a message by moving it back to its queue. An agent rejects such a dead letter, because only a
 // replay may decide whether its task runs again. The indexer starts that replay.
 
-import { isLetterOfTask } from './message.js';
 import { reportAndWait } from '../../../base/async/retry-call.js';
 import type { Service } from '../../../base/async/service.js';
 import type { Bus, Delivery, Subscription } from '../../../base/bus/port.js';
@@ -23,7 +22,7 @@ import { oweForDeadLetter } from '../replies/owe.js';
 import type { ReplyStore } from '../replies/store.js';
 import type { DeadLetter } from './contract.js';
 import { capabilityOf, examine, letterMessage, queueOf, readLetter } from './letter.js';
-import { deadLetterMalformed } from './message.js';
+import { deadLetterMalformed, isLetterOfTask } from './message.js';
 import type { DeadLetterStore } from './store.js';
 
 const PREFETCH = 256;
@@ -47,7 +46,10 @@ export interface LetterIndexerDeps {
   readonly replay: (letters: string[]) => Promise<unknown>;
 }
 
-export function letterIndexer({ ports, taskCommands, emitter, id, config }: CoreInstance, replay: LetterIndexerDeps['replay']): Service {
+export function letterIndexer(
+  { ports, taskCommands, emitter, id, config }: CoreInstance,
+  replay: LetterIndexerDeps['replay'],
+): Service {
   const { MUSTER_PREFIX: prefix, MUSTER_MAX_PAYLOAD: maxPayload } = config;
   return new LetterIndexer({ ...ports, taskCommands, emitter, prefix, maxPayload, instance: id, replay });
 }

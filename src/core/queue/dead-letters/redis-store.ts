@@ -1,9 +1,9 @@
 // The dead-letter index in Redis: a sorted set by time of death, and a hash with the details of each dead letter. The
 // scripts are in this folder.
 
-import { writeAll } from '../../../base/redis/commands.js';
 import type { Redis } from 'ioredis';
 import { cursorPages } from '../../../base/cursor-pages.js';
+import { writeAll } from '../../../base/redis/commands.js';
 import { type Argument, jsonForLua, loadReader, loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';

@@ -25,7 +25,8 @@ export const changeFields = {
       text: stored,
       uses: z.array(graphName).meta({ description: 'The names of its values, from this request or earlier ones.' }),
       follows: graphName.or(z.literal('')).optional().meta({
-        description: "Refuses the checkpoint if the newest of its namespace has another id than this. '': the first checkpoint.",
+        description:
+          "Refuses the checkpoint if the newest of its namespace has another id than this. '': the first checkpoint.",
       }),
     })
     .optional(),

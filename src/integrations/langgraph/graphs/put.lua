@@ -17,7 +17,8 @@ if is_stale(token) then return 0 end
 local name = namespace .. '\0' .. id
 if follows ~= '' then
   local start = 'c' .. namespace
-  local newest = redis.call('ZRANGE', NAMES, '(' .. start .. '\1', '[' .. start .. '\0', 'BYLEX', 'REV', 'LIMIT', 0, 1)[1]
+  local newest =
+    redis.call('ZRANGE', NAMES, '(' .. start .. '\1', '[' .. start .. '\0', 'BYLEX', 'REV', 'LIMIT', 0, 1)[1]
   if newest and newest ~= 'c' .. name and newest ~= start .. '\0' .. string.sub(follows, 2) then return 0 end
 end
 if id ~= '' then

@@ -1,10 +1,10 @@
 // Saves and finds the checkpoints of programs that use the HTTP API.
 
-import { GraphThreadChanged } from './errors.js';
 import type { Emitter } from '../../../core/emitter.js';
 import { LeaseLost } from '../../../core/queue/task/errors.js';
 import type { Untrusted } from '../../../core/queue/task/untrusted/contract.js';
 import type { CheckpointChange, CheckpointSearch, FoundCheckpoint } from './contract.js';
+import { GraphThreadChanged } from './errors.js';
 import { givenName } from './names.js';
 import type { GraphStore, Token } from './store.js';
 

@@ -1,6 +1,5 @@
 // client.triggers: work that starts when something fails, a webhook or message arrives, or an event is published.
 
-import { earlierFilters } from './rules.js';
 import { reportFailure } from '../../../base/async/service.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { isLoopback } from '../../../base/net/loopback.js';
@@ -23,7 +22,7 @@ import { TriggerNotFound } from './errors.js';
 import { ownerOf, storedTriggerName } from './owner.js';
 import type { TriggerHost } from './ports.js';
 import { unbindTopic } from './retired-queues.js';
-import { isEventTrigger, isWatched, toTrigger } from './rules.js';
+import { earlierFilters, isEventTrigger, isWatched, toTrigger } from './rules.js';
 import { REMOVAL, type StoredTrigger } from './store.js';
 import { allTriggers, findTrigger, tryTrigger, type ViewDeps, viewsOf } from './views.js';
 

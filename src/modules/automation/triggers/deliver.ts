@@ -7,11 +7,9 @@
 // the two, the redelivery finds the same work. The receipt recognizes a redelivery after that work has been deleted.
 // Before both, the delivery reserves its id, so that another body under that id fails instead of counting as a duplicate.
 
-import { propertyOf } from '../../../base/errors/record.js';
-import { REFILTERED } from './rules.js';
 import type { IncomingMessage } from '../../../base/bus/port.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
-import { errorMessage } from '../../../base/errors/record.js';
+import { errorMessage, propertyOf } from '../../../base/errors/record.js';
 import { digestOf } from '../../../base/json/digest.js';
 import { extrasIn, type TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { newTraceparent, parseTraceparent } from '../../../base/telemetry/tracing.js';
@@ -30,7 +28,7 @@ import { DeliveryDropped } from './errors.js';
 import { type Arrival, reasonToIgnore, tenantOf, type Work, workOf } from './plan.js';
 import type { TriggerHost } from './ports.js';
 import { refuseDelivery, replyFor } from './reply.js';
-import { keepsUnmatched, labelsOf, loopProblem, RETIRED } from './rules.js';
+import { keepsUnmatched, labelsOf, loopProblem, REFILTERED, RETIRED } from './rules.js';
 import type { Receipts, StoredTrigger } from './store.js';
 import { idOfKey, submitOnce } from './submit.js';
 

@@ -50,9 +50,14 @@ export const REFILTERED = "the trigger's filter was changed while the event wait
 const MAX_WAIT_MS = 30 * 24 * HOUR_MS;
 
 /** The earlier filters of a trigger that gets the definition `next` at `now`. */
-export function earlierFilters(before: StoredTrigger | undefined, next: CheckedTrigger, now: number): StoredTrigger['earlier'] {
+export function earlierFilters(
+  before: StoredTrigger | undefined,
+  next: CheckedTrigger,
+  now: number,
+): StoredTrigger['earlier'] {
   const when = before?.spec.when;
-  if (when === undefined || !('topic' in when) || !('topic' in next.when) || when.topic !== next.when.topic) return undefined;
+  if (when === undefined || !('topic' in when) || !('topic' in next.when) || when.topic !== next.when.topic)
+    return undefined;
   const kept = before!.earlier?.filter(({ until }) => until > now - MAX_WAIT_MS);
   return isDeepStrictEqual(when.match, next.when.match) ? kept : [...(kept ?? []), { match: when.match, until: now }];
 }

@@ -24,7 +24,10 @@ export interface StoredTrigger<Spec extends CheckedTrigger = CheckedTrigger> {
   /** Whether a manager has declared that queue. */
   readonly isSubscribed?: boolean;
   /** For a topic trigger: its earlier filters, oldest first, for the events that may still wait in that queue. */
-  readonly earlier?: readonly { readonly match: Extract<CheckedTrigger['when'], { topic: string }>['match']; readonly until: number }[];
+  readonly earlier?: readonly {
+    readonly match: Extract<CheckedTrigger['when'], { topic: string }>['match'];
+    readonly until: number;
+  }[];
   /** Set if a removed trigger had this name. It separates the receipts of the two. */
   readonly generation?: string;
 }

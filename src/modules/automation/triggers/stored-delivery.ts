@@ -1,13 +1,12 @@
 // A delivery that cannot become work when it arrives is stored as a task of DELIVERY_CAPABILITY. Managers run that task
 // with the trigger's current definition, so it has the retries, dead letters and replays of any task.
 
-import { decompress } from '../../../base/json/body.js';
-import { DeliveryNotKept } from './errors.js';
 import { gzipSync } from 'node:zlib';
 import { exponentialMs } from '../../../base/async/backoff.js';
 import type { RetryPolicy } from '../../../base/async/retry.js';
 import type { Service } from '../../../base/async/service.js';
 import { InvalidInput, Malformed } from '../../../base/errors/errors.js';
+import { decompress } from '../../../base/json/body.js';
 import { jsonLoss } from '../../../base/json/loss.js';
 import { quoteLongNumbers, type ReadJson, readJson } from '../../../base/json/parse.js';
 import type { Json } from '../../../base/json/value.js';
@@ -34,7 +33,7 @@ import {
   tryDelivery,
   within,
 } from './deliver.js';
-import { DeliveryFailed, DeliveryLimited, TriggerNotFound } from './errors.js';
+import { DeliveryFailed, DeliveryLimited, DeliveryNotKept, TriggerNotFound } from './errors.js';
 import { identified, pathsRead, tenantOf } from './plan.js';
 import type { TriggerHost } from './ports.js';
 import { type RawBody, readStoredBody, receiptsOfMessage, type StoredBody, storedBodyOf } from './queue-message.js';

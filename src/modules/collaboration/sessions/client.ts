@@ -1,6 +1,5 @@
 // client.sessions: a shared record of findings, questions and proposed actions for agents that investigate together.
 
-import { SESSION_REFERRER } from '../../../core/ports/retention/store.js';
 import type { z } from 'zod';
 import type { Call, Calls } from '../../../base/calls.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
@@ -17,6 +16,7 @@ import { validate } from '../../../base/validation/validate.js';
 import type { CallerContext } from '../../../core/context/caller-context.js';
 import { type Decider, type Decision, recordable } from '../../../core/journal/decisions.js';
 import { marked } from '../../../core/policies/untrusted/marked.js';
+import { SESSION_REFERRER } from '../../../core/ports/retention/store.js';
 import { type Owned, requireOwn, storedName } from '../../../core/queue/submit/tenant-names.js';
 import { requireDecider } from '../../../core/tasks/approvals/deciders.js';
 import { decisionAbout } from '../../../core/tasks/approvals/decision.js';

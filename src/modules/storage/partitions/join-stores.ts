@@ -79,6 +79,8 @@ function joinLetterStores(stores: readonly DeadLetterStore[]): DeadLetterStore {
     async edited(ids) {
       return new Map((await router.all((store) => store.edited(ids))).flatMap((found) => [...found]));
     },
+    beginReplay: (selection, now) => first.beginReplay(selection, now),
+    finishReplay: (selection) => first.finishReplay(selection),
     recordSuccess: (success) => first.recordSuccess(success),
     successes: () => first.successes(),
     forgetSuccess: (capability) => first.forgetSuccess(capability),

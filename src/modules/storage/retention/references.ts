@@ -1,9 +1,9 @@
 // Removes the references of tasks that no longer need a tree's artifacts, a session or a thread, so that retention
 // applies to those again.
 
-import { SESSION_REFERRER } from '../../../core/ports/retention/store.js';
 import { CHECK_INTERVAL_MS } from '../../../core/data/blobs/store.js';
 import type { Referred } from '../../../core/ports/retention/store.js';
+import { SESSION_REFERRER } from '../../../core/ports/retention/store.js';
 import { tasksWithLetters } from '../../../core/queue/dead-letters/store.js';
 import { survivorsOf } from '../../../core/queue/task/merged.js';
 import type { RetentionStores } from './ports.js';

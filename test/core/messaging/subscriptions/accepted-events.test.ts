@@ -53,12 +53,12 @@ it.each([
   expect((await instance.ports.bus.inspect(own.queue))?.messages).toBe(count === 0 ? 3 : undefined);
 });
 
-describe.each([false, true])('while Redis is unavailable, a subscription with ordered: %s', (ordered) => {
+describe.each([1, 4])('while Redis is unavailable, a subscription with a concurrency of %i', (concurrency) => {
   it("keeps the events of tenants, and then delivers all but the erased tenant's", async () => {
     const { instance } = world.client;
     const { subscriptions } = instance.ports;
     const heard: unknown[] = [];
-    const options = { durable: 'books', ordered, retry: { max_attempts: 1 } };
+    const options = { durable: 'books', concurrency, retry: { max_attempts: 1 } };
     await world.until(world.client.subscribe('paid', ({ data }) => void heard.push(data), options));
     await subscriptions.markErased('gone', world.clock.now() + 1000);
     const outage = jest.spyOn(subscriptions, 'erasedAt').mockRejectedValue(StoreUnavailable('it is down'));

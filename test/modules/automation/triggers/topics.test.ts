@@ -138,7 +138,7 @@ it('keeps the waiting events that only an earlier filter accepts for a replay', 
   const manual = await ManualWorld.open();
   const { triggers, deadLetters } = manual.client;
   const accept = (colour: string, most_per_minute: number) => {
-    const when = { topic: 'lamp', match: `\${event.data} == '${colour}'` };
+    const when = { topic: 'lamp', match: `\${event.data == '${colour}'}` };
     return manual.until(triggers.set({ name: 'a', when, task: { capability: 'work' }, most_per_minute }));
   };
   const publish = async (...colours: string[]) => {

@@ -10,10 +10,15 @@ it.each([
 ])('with replies to the missing queue %s, a purge of a %s deletes %i', async (replyTo, kind, runs) => {
   const world = await ManualWorld.open();
   const { instance } = world.client;
-  await agent('ann', capability('echo').handle(() => null)).start(world.client);
+  await agent(
+    'ann',
+    capability('echo').handle(() => null),
+  ).start(world.client);
   const task = { capability: 'echo' };
   const [exchange, key, body] =
-    kind === 'task' ? ['muster.task', 'task.echo.p2', task] : ['muster.submit', 'run', { tasks: [{ key: 'a', ...task }] }];
+    kind === 'task'
+      ? ['muster.task', 'task.echo.p2', task]
+      : ['muster.submit', 'run', { tasks: [{ key: 'a', ...task }] }];
   const properties = { messageId: 'one', userId: 'guest', replyTo, headers: { 'x-muster-reply': true } };
   world.channel().publish(exchange, key, Buffer.from(JSON.stringify(body)), properties);
   await world.advance(20_000);
