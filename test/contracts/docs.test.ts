@@ -105,6 +105,7 @@ it('docs/reference/redis-keys.md lists every kind of key', () => {
     configurationBases: 'schedule',
     configurationChange: 'x7k2p9',
     reserved: 'reviewer',
+    unfinishedReplay: '3f2a9c',
     beat: 'reviewer',
     breakerWindow: 'capability:deploy',
     breakerOutage: 'capability:deploy',

@@ -33,9 +33,11 @@ const LOCAL: ReadonlySet<EmittedName> = new Set([
 /** False for Muster's own events that never reach the broker. */
 export const isPublished = (topic: string): boolean => !LOCAL.has(topic as EmittedName);
 
-/** A manager publishes these from the stored task; see dead-letters/death-event.ts. */
-const comesWithDeadLetter = (record: EmittedRecord, content: EventContent | undefined): boolean =>
-  record.event === 'task.dead' && !record.reason.startsWith('dependency_') && content?.isRetired !== true;
+/** A manager publishes these from the stored task; see dead-letters/death-event.ts and replies/completion-event.ts. */
+const comesFromManager = (record: EmittedRecord, content: EventContent | undefined): boolean =>
+  record.event === 'task.dead'
+    ? !record.reason.startsWith('dependency_') && content?.isRetired !== true
+    : content?.isAnnounced === true;
 
 type Listening = 'unknown' | 'probing' | 'yes' | { readonly mutedUntil: number };
 interface Kind {
@@ -66,7 +68,7 @@ export class EventFeed {
     this.#off = [
       deps.emitter.on(
         (record, content) => {
-          if (comesWithDeadLetter(record, content)) return;
+          if (comesFromManager(record, content)) return;
           this.#forward(deps.hasAliases === true ? withEventAliases(record, content) : record);
         },
         (event) => this.#wants(event),

@@ -8,6 +8,10 @@ export const subscriptionKeys = {
   ),
   // Named like `once`, so that existing Redis users may read it.
   erasedEvents: key('once:#erased-events', 'hash; erased tenant -> ms until which its events are dropped; permanent'),
+  completionReaders: key(
+    'once:#completion-readers',
+    'hash; "<subscription or trigger> <pattern that matches task.completed>" -> 1; until the pattern is unbound',
+  ),
   subscriptionLeader: key(
     (name: string) => `subscription-leader:${name}`,
     'string per ordered subscription or trigger; its one active subscriber; for a lease',

@@ -1,5 +1,6 @@
 // The index of durable subscriptions. RabbitMQ holds their events, but AMQP can list neither queues nor bindings.
 // Subscribers write their entries again after a loss, and events flow while the store is unavailable.
+
 import type { Redis } from 'ioredis';
 import { type Command, writeAll } from '../../../base/redis/commands.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
@@ -7,6 +8,7 @@ import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
 import type { SubscriptionFailure } from './contract.js';
 import { fieldChanges, isFieldOf, knownField, readFields } from './fields.js';
+import { matchesAny } from './releases.js';
 
 export interface StoredSubscription {
   readonly name: string;
@@ -63,13 +65,35 @@ export class SubscriptionStore {
       ['HSETNX', key, knownField(name), 1],
       ...deleted.map((field): Command => ['HDEL', key, field]),
       ...set.map((field): Command => ['HSET', key, ...field]),
+      ...this.#readerChanges(name, change),
     ]);
     return created === 1;
   }
 
+  /** Records only whether the queue of a trigger receives `task.completed`, since the index does not list such queues. */
+  async changeTrigger(name: string, change: Pick<SubscriptionChange, 'bound' | 'unbound'>): Promise<void> {
+    const commands = this.#readerChanges(name, change);
+    if (commands.length > 0) await writeAll(this.#redis, this.#keys.prefix, commands);
+  }
+
+  /** While a durable queue receives `task.completed`, the store keeps that event until it is confirmed (settle.lua). */
+  #readerChanges(name: string, { bound = [], unbound = [] }: SubscriptionChange): Command[] {
+    const key = this.#keys.completionReaders;
+    const fields = (patterns: readonly string[]) =>
+      patterns.filter((pattern) => matchesAny([pattern], 'task.completed')).map((pattern) => `${name} ${pattern}`);
+    return [
+      ...fields(unbound).map((field): Command => ['HDEL', key, field]),
+      ...fields(bound).map((field): Command => ['HSET', key, field, 1]),
+    ];
+  }
+
   async remove(name: string): Promise<void> {
-    const own = Object.keys(await this.#fields()).filter((field) => isFieldOf(name, field));
-    if (own.length > 0) await writeAll(this.#redis, this.#keys.prefix, [['HDEL', this.#keys.subscriptions, ...own]]);
+    const own = Object.entries(await this.#fields()).filter(([field]) => isFieldOf(name, field));
+    if (own.length === 0) return;
+    await writeAll(this.#redis, this.#keys.prefix, [
+      ['HDEL', this.#keys.subscriptions, ...own.map(([field]) => field)],
+      ...this.#readerChanges(name, { unbound: readFields(own)[0]!.patterns }),
+    ]);
   }
 
   /** No subscriber gets the events that a tenant has published until `at`, in ms since 1970. */

@@ -115,14 +115,16 @@ function cachedAnswer(id: string, reply: Reply): CachedAnswer {
 
 function settleAnswer(reply: Reply): SettleAnswer {
   if (reply === 'settled') return { outcome: 'settled', ready: [], ended: [], more: false };
-  const [outcome, ready, ended, more, retryInMs, late] = reply as [
+  const [outcome, ready, ended, more, retryInMs, late, isAnnounced] = reply as [
     SettleAnswer['outcome'],
     ...Released,
+    number,
     number,
     number,
   ];
   const answer: Building<SettleAnswer> = releasedTasks([ready, ended, more]);
   answer.outcome = outcome;
+  if (isAnnounced === 1) answer.isAnnounced = true;
   if (late === 1) answer.late = true;
   if (retryInMs >= 0) answer.retryInMs = retryInMs;
   return answer;

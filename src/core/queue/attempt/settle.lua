@@ -17,6 +17,7 @@
 --   1 if more dependents must be released | 0
 --   ms until its retry is due | -1
 --   1 if the task is dead because its result is late, or its next attempt would be | 0
+--   1 if a manager publishes the event of its completion | 0
 
 -- @include core/queue/task/prelude
 -- @lazy core/queue/waits/suspended
@@ -47,9 +48,8 @@ end
 
 local function encode_answer(changes)
   local is_plain = #changes.ready == 0 and #changes.ended == 0 and changes.more == 0
-  if changes.outcome == 'settled' and is_plain and not changes.delay_ms and not changes.is_late then
-    return 'settled'
-  end
+  local has_details = changes.delay_ms or changes.is_late or changes.is_announced
+  if changes.outcome == 'settled' and is_plain and not has_details then return 'settled' end
   return {
     changes.outcome,
     changes.ready,
@@ -57,10 +57,19 @@ local function encode_answer(changes)
     changes.more,
     changes.delay_ms or -1,
     changes.is_late and 1 or 0,
+    changes.is_announced and 1 or 0,
   }
 end
 
+local has_readers
+
 local function complete(settlement, task, changes)
+  -- A durable subscription must not miss the event if the agent fails now: see replies/completion-event.ts.
+  if has_readers == nil then has_readers = redis.call('EXISTS', KEY.completionReaders) == 1 end
+  if has_readers then
+    lazy.add_reply(settlement.id, '{"event":"task.completed"}', now)
+    changes.is_announced = true
+  end
   if settlement.span then redis.call('HSET', KEY.task(settlement.id), TASK.span, settlement.span) end
   end_task(
     settlement.id,

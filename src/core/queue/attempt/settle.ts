@@ -240,7 +240,7 @@ export async function handBack(
   await dispatchReleased({ taskCommands, emitter }, answer);
 }
 
-function announce(emitter: Emitter, decided: Verdict, { late }: SettleAnswer, ended: EndedAttempt): void {
+function announce(emitter: Emitter, decided: Verdict, { late, isAnnounced }: SettleAnswer, ended: EndedAttempt): void {
   const { id: task, capability, attempt, agent } = ended;
   const verdict = late === true ? diedLate(task, decided) : decided;
   const place = attemptFields(task, ended.root, ended.message);
@@ -253,6 +253,7 @@ function announce(emitter: Emitter, decided: Verdict, { late }: SettleAnswer, en
       if (workflow_type !== undefined) completed = { ...completed, workflow_type };
       emitter.emit('task.completed', undoes === undefined ? completed : { ...completed, undoes }, {
         output: verdict.isBlob === true ? undefined : verdict.output,
+        isAnnounced,
       });
       break;
     }

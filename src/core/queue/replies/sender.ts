@@ -14,6 +14,7 @@ import type { Emitter } from '../../emitter.js';
 import type { CoreInstance } from '../../instance.js';
 import { WORK_POLL_MS, whenPending } from '../../pending-work.js';
 import { ReplyUnavailable, RunReplyUnavailable } from '../task/errors.js';
+import { COMPLETION_REQUEST, type CompletionDeps, publishCompletion } from './completion-event.js';
 import { addressOfDestination, destinationProblem } from './destinations.js';
 import { refusalOf } from './owe.js';
 import { type ReplyFormat, type ReplyRequest, requesterOf } from './request.js';
@@ -32,11 +33,9 @@ export type RenderReply = (
 /** Builds the reply to a run. Resolves to undefined while the run is unfinished. */
 export type ReadRunReply = (id: string) => Promise<Pick<ReservedReply, 'outcome' | 'traceparent'> | undefined>;
 
-interface ReplySenderDeps {
-  readonly bus: Bus;
-  readonly tasks: ReplyStore;
+interface ReplySenderDeps extends CompletionDeps {
+  readonly tasks: ReplyStore & CompletionDeps['tasks'];
   readonly emitter: Emitter;
-  readonly prefix: string;
   /** Whether Muster's own processes forward messages with this login. */
   readonly isForwarder: (login: string) => boolean;
   readonly render: RenderReply;
@@ -56,7 +55,18 @@ export function replySender(
   const own = isAnonymous ? '' : decodeURIComponent(brokerUserOf(config.AMQP_URL) ?? 'guest');
   const isForwarder = (login: string): boolean => login === own || isAgentUser(prefix, login);
   const whyNotGranted = (destination: string) => destinationProblem({ ports, config }, destination);
-  const deps = { bus: ports.bus, tasks: ports.tasks, emitter, prefix, isForwarder, render, whyNotGranted, readRun };
+  const hasAliases = config.MUSTER_EVENT_ALIASES === 'on';
+  const deps = {
+    bus: ports.bus,
+    tasks: ports.tasks,
+    emitter,
+    prefix,
+    isForwarder,
+    render,
+    whyNotGranted,
+    readRun,
+    hasAliases,
+  };
   const turn = async (signal: AbortSignal): Promise<void> => {
     while (await sendDueReplies(deps)) if (signal.aborted) return;
   };
@@ -73,11 +83,25 @@ async function sendDueReplies(deps: ReplySenderDeps): Promise<boolean> {
     ...reply,
     ...(reply.isRun && (await deps.readRun(reply.id))),
   });
-  const settled = await Promise.all(due.map(async (reply) => send(deps, await withOutcome(reply))));
+  const settled = await Promise.all(
+    due.map(async (reply) =>
+      reply.request === COMPLETION_REQUEST ? announce(deps, reply) : send(deps, await withOutcome(reply)),
+    ),
+  );
   await deps.tasks.settleReplies(settled);
   for (const problem of new Set(settled.flatMap(({ problem }) => problem ?? [])))
     reportFailure(deps.emitter, LOOP, problem);
   return true;
+}
+
+async function announce(deps: ReplySenderDeps, reserved: ReservedReply): Promise<SettledReply> {
+  try {
+    await publishCompletion(deps, reserved);
+    return reserved;
+  } catch (error) {
+    reportFailure(deps.emitter, LOOP, error);
+    return { ...reserved, retryInMs: exponentialMs(500, MAX_DELAY_MS, reserved.tries) };
+  }
 }
 
 function unroutable({ queue, granted }: ReplyRequest): string {

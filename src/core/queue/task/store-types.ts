@@ -77,7 +77,9 @@ export interface SettleAnswer {
   readonly ready: readonly ReadyTask[];
   /** For a task that will be retried: the time until it is due. */
   readonly retryInMs?: number;
-  /** The retry would have missed the task's deadline, so the task is dead instead. */
+  /** A manager publishes `task.completed`. */
+  readonly isAnnounced?: true;
+  /** The result was late, or the retry would have been, so the task is dead instead. */
   readonly late?: true;
   /** The dependents that also ended, according to their failure rules or as an operator has decided. */
   readonly ended: readonly {

@@ -21,7 +21,9 @@ interface Drain {
 export async function unbindTopic(instance: TriggerHost, trigger: StoredTrigger): Promise<void> {
   const { when } = trigger.spec;
   const own = new SubscriptionQueue(instance, subscriptionOf(trigger));
-  if ('topic' in when) await instance.ports.bus.unbind(own.topology([when.topic]).bindings);
+  if (!('topic' in when)) return;
+  await instance.ports.bus.unbind(own.topology([when.topic]).bindings);
+  await instance.ports.subscriptions.changeTrigger(own.name, { unbound: [when.topic] });
 }
 
 export class RetiredQueues {

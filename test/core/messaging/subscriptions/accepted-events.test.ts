@@ -34,6 +34,52 @@ describe('task.dead', () => {
   });
 });
 
+describe('task.completed', () => {
+  async function complete(): Promise<string> {
+    const { instance } = await agent(
+      'ann',
+      capability('pay').handle(() => 'paid'),
+    ).start(world.client);
+    // From now on the agent publishes no event, as if it had crashed after the completion.
+    instance.feed.stop();
+    const { id } = await world.until(world.client.submit('pay', {}, { labels: { order: '7' } }));
+    await world.advance(10_000);
+    return id;
+  }
+
+  it('arrives although the agent has published nothing', async () => {
+    const heard: unknown[] = [];
+    await world.until(world.client.subscribe('*.completed', (event) => void heard.push(event), { durable: 'books' }));
+    const task = await complete();
+    expect(heard).toMatchObject([
+      { event: 'task.completed', task, agent: 'ann', labels: { order: '7' }, result: 'paid' },
+    ]);
+  });
+
+  it('reaches a trigger likewise', async () => {
+    await world.until(
+      world.client.triggers.set({ name: 'a', when: { topic: 'task.completed' }, task: { capability: 'book' } }),
+    );
+    await complete();
+    expect(await world.client.tasks({ capability: 'book' })).toHaveLength(1);
+  });
+
+  it('arrives once from a healthy agent, with and without a durable subscription', async () => {
+    const heard: unknown[] = [];
+    await world.until(world.client.subscribe('task.completed', ({ task }) => void heard.push(task)));
+    await agent(
+      'ann',
+      capability('pay').handle(() => 'paid'),
+    ).start(world.client);
+    const first = await world.until(world.client.submit('pay'));
+    await world.advance(5000);
+    await world.until(world.client.subscribe('task.#', () => undefined, { durable: 'books' }));
+    const second = await world.until(world.client.submit('pay'));
+    await world.advance(30_000);
+    expect(heard).toEqual([first.id, second.id]);
+  });
+});
+
 it.each([
   ['ann.on_paid', 7, 3],
   ['ann.on_paid', 1, 0],

@@ -24,7 +24,9 @@ async function compete(): Promise<string[]> {
 }
 
 it('the urgent task keeps the slot while its agent is idle, but slow', async () => {
-  const { tasks } = (await w.join('ben', offer('urgent'), {}, { MUSTER_ASSIGN: 'off' })).instance.ports;
+  const { tasks } = (await w.join('ben', offer('urgent'))).instance.ports;
+  // No agent is assigned a task while the capability uses its queues.
+  await w.redis.set('muster:queued:urgent', w.clock.now() + 60_000);
   const claim = tasks.claim.bind(tasks);
   jest.spyOn(tasks, 'claim').mockImplementation((request) => w.sleep(1500).then(() => claim(request)));
   expect(await compete()).toEqual(['urgent', 'bulk']);
