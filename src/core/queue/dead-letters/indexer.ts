@@ -21,6 +21,7 @@ import type { CancellationStore } from '../graph/cancellation/store.js';
 import { oweForDeadLetter } from '../replies/owe.js';
 import type { ReplyStore } from '../replies/store.js';
 import type { DeadLetter } from './contract.js';
+import type { LabelsOfInput } from './labels.js';
 import { capabilityOf, examine, letterMessage, queueOf, readLetter } from './letter.js';
 import { deadLetterMalformed, isLetterOfTask } from './message.js';
 import type { DeadLetterStore } from './store.js';
@@ -36,6 +37,7 @@ export interface LetterIndexerDeps {
   readonly letters: DeadLetterStore;
   readonly tasks: CancellationStore & ReplyStore;
   readonly taskCommands: QueueCommands;
+  readonly inputLabels: CoreInstance['inputLabels'];
   readonly clock: Clock;
   readonly names: Names;
   readonly prefix: string;
@@ -47,11 +49,11 @@ export interface LetterIndexerDeps {
 }
 
 export function letterIndexer(
-  { ports, taskCommands, emitter, id, config }: CoreInstance,
+  { ports, taskCommands, inputLabels, emitter, id, config }: CoreInstance,
   replay: LetterIndexerDeps['replay'],
 ): Service {
   const { MUSTER_PREFIX: prefix, MUSTER_MAX_PAYLOAD: maxPayload } = config;
-  return new LetterIndexer({ ...ports, taskCommands, emitter, prefix, maxPayload, instance: id, replay });
+  return new LetterIndexer({ ...ports, taskCommands, inputLabels, emitter, prefix, maxPayload, instance: id, replay });
 }
 
 export class LetterIndexer implements Service {
@@ -104,7 +106,9 @@ export class LetterIndexer implements Service {
   }
 
   async #index(batch: readonly Delivery[]): Promise<void> {
-    const { letters, emitter, prefix } = this.#deps;
+    const { letters, emitter, prefix, inputLabels } = this.#deps;
+    await inputLabels.load();
+    const ofInput: LabelsOfInput = (capability, input) => inputLabels.labelsOf(capability, input);
     const read: { delivery: Delivery; letter: DeadLetter }[] = [];
     const moved: string[] = [];
     for (const delivery of batch) {
@@ -117,7 +121,7 @@ export class LetterIndexer implements Service {
         this.#settled.add(delivery);
         continue;
       }
-      const letter = readLetter(delivery.message, queue);
+      const letter = readLetter(delivery.message, queue, ofInput);
       read.push({ delivery, letter });
       if (isMoved) moved.push(letter.id);
     }

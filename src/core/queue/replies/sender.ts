@@ -7,7 +7,6 @@
 import { exponentialMs } from '../../../base/async/backoff.js';
 import { repeat, reportFailure, type Service } from '../../../base/async/service.js';
 import { isDirectReply } from '../../../base/bus/names.js';
-import type { Bus } from '../../../base/bus/port.js';
 import { errorMessage, propertyOf, withoutStack } from '../../../base/errors/record.js';
 import { brokerUserOf, isAgentUser } from '../../access/identity.js';
 import type { Emitter } from '../../emitter.js';
