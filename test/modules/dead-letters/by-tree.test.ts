@@ -106,6 +106,20 @@ describe.each<[string, (context: Context) => Promise<unknown>]>([
   });
 });
 
+it('a bulk replay finishes a workflow that has run a cleanup step, and pays once', async () => {
+  const tidy = workflow('tidy', async (input, flow) => {
+    try {
+      await flow.task('pay', 'card', input);
+    } finally {
+      await flow.step('clean up', () => null);
+    }
+  });
+  await agent('till', [tidy]).start(world.client);
+  const id = await run('tidy');
+  await replay({ all: true });
+  expect([paid, await statusOf(id)]).toEqual([['card'], 'completed']);
+});
+
 describe('an edited workflow', () => {
   it('replaces the task that it started with the old input', async () => {
     await edit(await run('order', { cents: 990_000 }), { cents: 9900 });
