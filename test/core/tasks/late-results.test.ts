@@ -1,4 +1,4 @@
-// A deadline holds without a manager. On virtual time.
+// Deadlines and order keys hold without a manager. On virtual time.
 import { capability } from '../../../src/index.js';
 import { VirtualWorld } from '../virtual-world.js';
 
@@ -29,3 +29,23 @@ it.each([{ deadlineMs: 400 }, { expirationMs: 100 }, { timeoutMs: 400 }])(
     expect(await w.client.result(await w.client.submit('work', 300, options))).toBe('done');
   },
 );
+
+it('published tasks of one order key wait for a manager, and then run in their order', async () => {
+  const ran: unknown[] = [];
+  for (const id of ['ben', 'cy'])
+    await w.join(
+      id,
+      capability('book').handle((n) => void ran.push(n)),
+    );
+  for (const n of [1, 2, 3, 4])
+    await w.publish('task', 'task.book.p2', { capability: 'book', parameters: n, order_key: 'acme' }, `t${n}`);
+  await w.sleep(5000);
+  expect(ran).toEqual([]);
+  await w.manager();
+  expect(
+    await w.eventually(
+      () => ran,
+      ({ length }) => length === 4,
+    ),
+  ).toEqual([1, 2, 3, 4]);
+});
