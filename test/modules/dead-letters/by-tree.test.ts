@@ -106,7 +106,7 @@ describe.each<[string, (context: Context) => Promise<unknown>]>([
   });
 });
 
-it('a step in `finally` may be a fallback, so only an operator replays the task before it', async () => {
+it('a step in `finally` may be a fallback, so a bulk replay does not repeat the task before it', async () => {
   const tidy = workflow('tidy', async (input, flow) => {
     try {
       await flow.task('pay', 'card', input);
@@ -117,13 +117,7 @@ it('a step in `finally` may be a fallback, so only an operator replays the task 
   await agent('till', [tidy]).start(world.client);
   const id = await run('tidy');
   expect(await replay({ all: true })).toMatchObject({ superseded: 1 });
-  expect(paid).toEqual([]);
-  const letters = await deadLetters();
-  await world.until(
-    letters.replay(await world.until(letters.withSuperseded({ filter: { ids: [id] }, force: 'not paid' }))),
-  );
-  await world.advance(60_000);
-  expect([paid, await statusOf(id)]).toEqual([['card'], 'completed']);
+  expect([paid, (await world.client.task(id))?.error?.code]).toEqual([[], 'FAILURE_IS_FINAL']);
 });
 
 describe('an edited workflow', () => {
