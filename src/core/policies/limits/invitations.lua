@@ -8,7 +8,6 @@
 -- @include core/queue/task/common
 -- @include hash-writes
 -- @include capacity
--- @lazy core/queue/routing/agents
 
 -- How long an invitation counts against other routes. Four times as long after each refused claim, so that a task
 -- eventually finds a free agent and room at the same time.

@@ -1,6 +1,5 @@
 // When a trigger submits a task, when it stops, and how loops of triggers end. Pure functions.
 
-import { isDeepStrictEqual } from 'node:util';
 import { subscriptionQueue } from '../../../base/bus/topology.js';
 import type { Config } from '../../../base/process/config.js';
 import { isoTime } from '../../../base/time/clock.js';
@@ -59,7 +58,9 @@ export function earlierFilters(
   if (when === undefined || !('topic' in when) || !('topic' in next.when) || when.topic !== next.when.topic)
     return undefined;
   const kept = before!.earlier?.filter(({ until }) => until > now - MAX_WAIT_MS);
-  return isDeepStrictEqual(when.match, next.when.match) ? kept : [...(kept ?? []), { match: when.match, until: now }];
+  return JSON.stringify(when.match) === JSON.stringify(next.when.match)
+    ? kept
+    : [...(kept ?? []), { match: when.match, until: now }];
 }
 
 /** A trigger on `#` would otherwise react to its own deliveries. */
