@@ -67,7 +67,7 @@ local function complete(settlement, task, changes)
   -- A durable subscription must not miss the event if the agent fails now: see replies/completion-event.ts.
   if has_readers == nil then has_readers = redis.call('EXISTS', KEY.completionReaders) == 1 end
   if has_readers then
-    lazy.add_reply(settlement.id, '{"event":"task.completed"}', now)
+    lazy.add_reply(settlement.id, '{"event":"completed"}', now)
     changes.is_announced = true
   end
   if settlement.span then redis.call('HSET', KEY.task(settlement.id), TASK.span, settlement.span) end

@@ -15,7 +15,7 @@ import type { ReservedReply } from './store.js';
 
 const EVENT = 'task.completed';
 /** The entry in the outbox, as settle.lua writes it. */
-export const COMPLETION_REQUEST = JSON.stringify({ event: EVENT });
+export const COMPLETION_REQUEST = JSON.stringify({ event: 'completed' });
 
 export interface CompletionDeps {
   readonly bus: Bus;
