@@ -238,8 +238,8 @@ class MusterSaver(Saver):
         self._tenant = tenant
         self._retry_for = seconds(retry_for)
         self._heads: dict[tuple[object, Place], None] = {}
-        """The checkpoints that a call has taken for the newest of their threads. A child of one must not hide the work of
-        a concurrent call. A checkpoint that is read by its id is not among them, because its reader wants to branch."""
+        """The checkpoints that a call has taken for the newest of their threads. A child of one must not hide the
+        work of a concurrent call. One that is read by its id is not among them, because its reader wants to branch."""
 
     async def _get(self, place: Place) -> CheckpointTuple | None:
         found = await super()._get(place)
