@@ -47,6 +47,7 @@ import { threadArchiver } from '../../modules/collaboration/threads/archiver.js'
 import { voteCloser } from '../../modules/collaboration/votes/closer.js';
 import { databaseServices } from '../../modules/database/services.js';
 import { indexSyncOf } from '../../modules/dead-letters/dead-letters.js';
+import { beginReplay } from '../../modules/dead-letters/replays/begin.js';
 import { replayRunner } from '../../modules/dead-letters/replays/runner.js';
 import { archiveServices } from '../../modules/storage/archive/archiver.js';
 import { configurationKeeper } from '../../modules/storage/configuration/keeper.js';
@@ -80,7 +81,7 @@ export async function servicesOf(instance: Instance): Promise<Service[]> {
     ...recoveryWatch(instance),
     ...configurationKeeper(instance),
     ...ledgerKeeper(instance),
-    letterIndexer(instance),
+    letterIndexer(instance, (ids) => beginReplay(instance, { filter: { ids }, isPreselected: true }, 'rabbitmq')),
     instance.dispatcher.relay(new DeferredChecks(instance.ports), instance.ports.pendingWork),
     rewindWatch(instance),
     ...timerServices(

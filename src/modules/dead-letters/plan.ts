@@ -17,6 +17,7 @@ import { type LetterDeps, type LetterWithBody, readBodies } from './find.js';
 import { loadUnlessLost, parametersOf } from './large-input.js';
 import { isGraph, noticeOf } from './notice.js';
 import { type PlanInput, type Planned, planLetter, planSuperseded, refuse, revivedWith } from './rules/plan.js';
+import { staleResults } from './rules/stale.js';
 import { schemaChecks } from './schema.js';
 
 /** The capability, agent or release to which a replay redirects tasks. */
@@ -192,6 +193,7 @@ function plannerWith(deps: PlannerDeps, read: ReadBodies, agents: readonly Agent
           stepNotes: isChanged || options.isDryRun ? (await noticeOf(deps, agents, letter, isChanged)).notes : [],
           openUndo: isEdited && letter.task !== undefined ? await openUndoOf(deps, letter.task) : undefined,
           uncertain: isChanged && letter.task !== undefined ? await uncertainSteps(deps, letter.task) : [],
+          stale: isChanged && task !== undefined ? await staleSteps(deps, task, body) : [],
           problems: isAccepted ? [] : problems,
           forgotten: task === undefined && letter.task !== undefined ? await forgotten(letter.task, capability) : [],
           isForced: options.force === true,
@@ -227,6 +229,15 @@ async function uncertainSteps({ workflows, tasks }: PlannerDeps, id: string): Pr
     found.flatMap(({ id, attempt, reason = '' }) => (attempt > 0 && CUT_OFF.includes(reason) ? id : [])),
   );
   return [...uncertain, ...[...failedTasks].flatMap(([step, task]) => (cutOff.has(task) ? step : []))];
+}
+
+/** The finished steps whose results contain a value that the edit has replaced. */
+async function staleSteps(deps: PlannerDeps, { id }: Task, edited: Buffer | undefined): Promise<string[]> {
+  const results = (await replayEffects(deps.workflows, id))?.results;
+  if (!results?.size) return [];
+  const inputIn = async (body: Buffer | undefined) => (await loadUnlessLost(deps, parametersOf(body) ?? {})).parameters;
+  const stored = Buffer.from((await deps.tasks.body(id)) ?? '{}');
+  return staleResults(await inputIn(stored), await inputIn(edited), results);
 }
 
 /** Only for a dry run. A replay checks in replay-one.ts, since a workflow can continue while a batch waits for its rate. */

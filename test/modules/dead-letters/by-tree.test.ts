@@ -106,6 +106,20 @@ describe.each<[string, (context: Context) => Promise<unknown>]>([
   });
 });
 
+it('a step in `finally` may be a fallback, so a bulk replay does not repeat the task before it', async () => {
+  const tidy = workflow('tidy', async (input, flow) => {
+    try {
+      await flow.task('pay', 'card', input);
+    } finally {
+      await flow.step('clean up', () => null);
+    }
+  });
+  await agent('till', [tidy]).start(world.client);
+  const id = await run('tidy');
+  expect(await replay({ all: true })).toMatchObject({ superseded: 1 });
+  expect([paid, (await world.client.task(id))?.error?.code]).toEqual([[], 'FAILURE_IS_FINAL']);
+});
+
 describe('an edited workflow', () => {
   it('replaces the task that it started with the old input', async () => {
     await edit(await run('order', { cents: 990_000 }), { cents: 9900 });
@@ -130,6 +144,34 @@ describe('an edited workflow', () => {
     await edit(child!.task!, { cents: 99 });
     await replay({ all: true });
     expect(paid).toEqual([99]);
+  });
+
+  describe('whose finished step has returned', () => {
+    async function correct(result: unknown, edited: object = { usd: 50, to: 'ann' }): Promise<string> {
+      const refund = workflow('refund', async (input, flow) => {
+        await flow.step('draft', () => result);
+        await flow.step('pay', () => (isBankUp ? paid.push(input) : Promise.reject(new NonRetryableError('Too much'))));
+      });
+      await agent('till', [refund]).start(world.client);
+      const id = await run('refund', { usd: 5000, to: 'ann' });
+      await edit(id, edited);
+      return id;
+    }
+
+    it.each(['We refund 5000 USD.', { usd: 5000 }])('the replaced value in %j needs force', async (result) => {
+      const id = await correct(result);
+      expect(await replay({ ids: [id] })).toMatchObject({ refused: [{ why: expect.stringContaining("'draft'") }] });
+      expect(await replay({ ids: [id] }, { force: 'checked' })).toMatchObject({ redriven: 1 });
+    });
+
+    it.each<[string, unknown, object | undefined]>([
+      ['an unchanged value', 'Dear ann', undefined],
+      ['the digits within other values', { id: 'a-5000', balance: 15_000, rate: 0.50001 }, undefined],
+      ['a value that the edit has moved', 5000, { cents: 5000, to: 'ann' }],
+    ])('%s needs no force', async (_, result, edited) => {
+      await replay({ ids: [await correct(result, edited)] });
+      expect(paid).toHaveLength(1);
+    });
   });
 
   it.each([

@@ -3,6 +3,7 @@
 // Invariant: publish() resolves only after the broker has confirmed the event.
 
 import { Backlog } from '../../../base/async/backlog.js';
+import { reportFailure } from '../../../base/async/service.js';
 import type { OutgoingMessage } from '../../../base/bus/port.js';
 import { eventKey, exchangeName } from '../../../base/bus/topology.js';
 import { InvalidInput, PayloadTooLarge, Throttled } from '../../../base/errors/errors.js';
@@ -13,6 +14,7 @@ import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { currentExtras } from '../../../base/telemetry/tracing.js';
 import type { ListenerContext } from '../../context/caller-context.js';
 import type { CoreInstance } from '../../instance.js';
+import { eventsReferrer } from '../../ports/retention/store.js';
 import type { Untrusted } from '../../queue/task/untrusted/contract.js';
 import { publishSpan } from '../../spans.js';
 import { EVENT_NUMBER } from './publish.js';
@@ -112,7 +114,7 @@ export class TopicPublisher {
     data: unknown,
     { traceparent: parent, traceExtras, ...about }: EventOrigin = {},
   ): Promise<void> {
-    const { ports, config, id, modules } = this.#instance;
+    const { ports, config, id, modules, blobs, emitter } = this.#instance;
     checkOwnTopic(topic, modules.eventNames);
     // The events of a task belong to accepted work.
     if (about.root === undefined) this.#instance.watermark.checkServers();
@@ -136,6 +138,11 @@ export class TopicPublisher {
         appId: 'muster',
       }),
     );
+    if (!body.includes('"blob":')) return;
+    // The event is published, so a failure must not make the caller repeat it.
+    await blobs
+      .keepFor(eventsReferrer(ports.clock.now()), body.toString())
+      ?.catch((error) => reportFailure(emitter, 'keep the artifacts of an event', error));
   }
 
   /** Publishes a message that may have no receiver, in the order of the calls. */

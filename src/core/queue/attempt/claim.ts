@@ -15,6 +15,7 @@ import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { type Clock, sleep } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
 import type { Task, TaskMessage } from '../../tasks/contract.js';
+import { isLetterOfTask } from '../dead-letters/message.js';
 import { expiryOf, messageFingerprint } from '../deliver/envelope.js';
 import { type DecodedTask, decodeTask } from '../deliver/read-message.js';
 import { checkedReplyRequest, replyRequestOf } from '../replies/request.js';
@@ -71,6 +72,8 @@ export async function readTask(
   claimer: Pick<Claimer, 'isOver'>,
   { storesFirst = false } = {},
 ): Promise<TaskToClaim | undefined> {
+  // An operator has moved a dead letter to this queue. It returns, and a manager replays it (dead-letters/indexer.ts).
+  if (delivery.message.exchange === '' && isLetterOfTask(delivery.message)) return void delivery.reject();
   let task: TaskToClaim;
   try {
     const decoded = decodeTask(delivery.message, { maxPayload: deps.config.MUSTER_MAX_PAYLOAD });

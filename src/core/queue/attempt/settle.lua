@@ -8,7 +8,7 @@
 --   verdict: "complete", or the name of a function in verdicts.lua
 --   output: JSON
 --   error: JSON
---   details: JSON of the other fields of the verdict; see `verdictDetails` in settlement.ts. Also `span`
+--   details: JSON of the other fields of the verdict; see `verdictDetails` in settlement.ts. Also `span` and `is_saved`
 --   unstarted: 1 if the attempt ended before its handler
 -- Reply, per settlement: "settled" if all other values are empty, or a list of
 --   "settled" | "stale": the token is not the latest | "unknown": there is no such task
@@ -16,7 +16,8 @@
 --   {dependents that ended}
 --   1 if more dependents must be released | 0
 --   ms until its retry is due | -1
---   1 if the task is dead because its next attempt would miss its deadline | 0
+--   1 if the task is dead because its result is late, or its next attempt would be | 0
+--   1 if a manager publishes the event of its completion | 0
 
 -- @include core/queue/task/prelude
 -- @lazy core/queue/waits/suspended
@@ -47,9 +48,8 @@ end
 
 local function encode_answer(changes)
   local is_plain = #changes.ready == 0 and #changes.ended == 0 and changes.more == 0
-  if changes.outcome == 'settled' and is_plain and not changes.delay_ms and not changes.is_late then
-    return 'settled'
-  end
+  local has_details = changes.delay_ms or changes.is_late or changes.is_announced
+  if changes.outcome == 'settled' and is_plain and not has_details then return 'settled' end
   return {
     changes.outcome,
     changes.ready,
@@ -57,10 +57,19 @@ local function encode_answer(changes)
     changes.more,
     changes.delay_ms or -1,
     changes.is_late and 1 or 0,
+    changes.is_announced and 1 or 0,
   }
 end
 
+local has_readers
+
 local function complete(settlement, task, changes)
+  -- A durable subscription must not miss the event if the agent fails now: see replies/completion-event.ts.
+  if has_readers == nil then has_readers = redis.call('EXISTS', KEY.completionReaders) == 1 end
+  if has_readers then
+    lazy.add_reply(settlement.id, '{"event":"completed"}', now)
+    changes.is_announced = true
+  end
   if settlement.span then redis.call('HSET', KEY.task(settlement.id), TASK.span, settlement.span) end
   end_task(
     settlement.id,
@@ -88,6 +97,7 @@ local function settle(settlement, changes)
   if task.state ~= 'running' or task.token ~= settlement.token or is_earlier then return 'stale' end
   if verdict == 'decline' then declined[id] = true end
   if settlement.is_unstarted and task.start_by then redis.call('HINCRBY', KEY.task(id), TASK.unstarted, 1) end
+  if verdict == 'complete' and is_late(task.deadline_at) and not settlement.is_saved then verdict = 'overdue' end
   local carry_out = verdict == 'complete' and complete or lazy.verdicts[verdict]
   carry_out(settlement, task, changes)
   local ready = changes.ready

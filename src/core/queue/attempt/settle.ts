@@ -54,7 +54,10 @@ export interface EndedAttempt {
   /** The instance that ran it, and its agent. */
   readonly holder: string;
   readonly agent: string;
-  readonly message: Pick<TaskMessage, 'retry' | 'tenant' | 'workflow_type' | 'parameters' | 'step' | 'labels'>;
+  readonly message: Pick<
+    TaskMessage,
+    'retry' | 'tenant' | 'workflow_type' | 'parameters' | 'step' | 'labels' | 'deadline_at'
+  >;
   readonly root?: string | undefined;
   /** The retry policy that the agent declares for the capability. The task's policy takes precedence. */
   readonly offered: RetryPolicy | undefined;
@@ -121,12 +124,12 @@ export async function settleAttempt(
   const isUnstarted = 'isUnstarted' in end ? end.isUnstarted : undefined;
   // Only a task of a run can have dependents.
   const span = isCompleted && id.includes('.') ? attempt.span : undefined;
-  let settlement: Settlement = { id, token, holder, verdict, isUnstarted, span, assigns };
+  const isSaved = isCompleted && backup !== undefined && maySave(message, clock.now()) ? true : undefined;
+  let settlement: Settlement = { id, token, holder, verdict, isUnstarted, span, isSaved, assigns };
   for (let tries = 1; ; tries++) {
     try {
       // First, so that no caller sees a result that a loss of Redis could take back.
-      if (backup !== undefined && verdict.do === 'complete' && undoneBy(message.parameters) === undefined)
-        await backup.saveResult(id, token, verdict);
+      if (isSaved && verdict.do === 'complete') await backup!.saveResult(id, token, verdict);
       let answer = await tasks.settle(settlement);
       const mayHaveSettledBefore = answer.outcome === 'stale' && tries > 1;
       if (mayHaveSettledBefore) answer = await recoverSettlement(tasks, attempt, verdict, answer);
@@ -139,9 +142,14 @@ export async function settleAttempt(
       await reportAndWait(clock, emitter, 'settle', error);
       if (!attempt.shouldRetry(tries)) throw error;
       // The lost response may have assigned tasks, which intake/lost-claims.ts recovers.
-      settlement = { id, token, holder, verdict, isUnstarted, span };
+      settlement = { id, token, holder, verdict, isUnstarted, span, isSaved };
     }
   }
+}
+
+/** A saved result is final, so a late one must not be saved. */
+function maySave({ parameters, deadline_at: deadline }: EndedAttempt['message'], now: number): boolean {
+  return undoneBy(parameters) === undefined && (deadline === undefined || Date.parse(deadline) > now);
 }
 
 /** An error's FINAL_ADVICE applies only if the task has been retried, or if its handler did not rule out the retry. */
@@ -188,7 +196,7 @@ async function recoverSettlement(
   const { status, reason, failed_attempts: failed } = task;
   const isLate = verdict.do !== 'die' && status === 'dead' && reason === 'deadline';
   const isSettled = {
-    complete: status === 'completed' && reason === undefined,
+    complete: (status === 'completed' && reason === undefined) || (isLate && failed > failedAttempts),
     skip: reason === 'skipped',
     retry: failed > failedAttempts,
     die: failed > failedAttempts,
@@ -232,9 +240,9 @@ export async function handBack(
   await dispatchReleased({ taskCommands, emitter }, answer);
 }
 
-function announce(emitter: Emitter, decided: Verdict, { late }: SettleAnswer, ended: EndedAttempt): void {
+function announce(emitter: Emitter, decided: Verdict, { late, isAnnounced }: SettleAnswer, ended: EndedAttempt): void {
   const { id: task, capability, attempt, agent } = ended;
-  const verdict = late === true ? diedLate(decided) : decided;
+  const verdict = late === true ? diedLate(task, decided) : decided;
   const place = attemptFields(task, ended.root, ended.message);
   switch (verdict.do) {
     case 'complete': {
@@ -245,6 +253,7 @@ function announce(emitter: Emitter, decided: Verdict, { late }: SettleAnswer, en
       if (workflow_type !== undefined) completed = { ...completed, workflow_type };
       emitter.emit('task.completed', undoes === undefined ? completed : { ...completed, undoes }, {
         output: verdict.isBlob === true ? undefined : verdict.output,
+        isAnnounced,
       });
       break;
     }
@@ -300,8 +309,9 @@ function announce(emitter: Emitter, decided: Verdict, { late }: SettleAnswer, en
   }
 }
 
-function diedLate(decided: Verdict): Verdict {
-  return 'error' in decided ? { do: 'die', reason: 'deadline', error: decided.error } : decided;
+function diedLate(id: string, decided: Verdict): Verdict {
+  const overdue = { code: 'DEADLINE', message: `Task ${id} was not done by its deadline.` };
+  return { do: 'die', reason: 'deadline', error: 'error' in decided ? decided.error : overdue };
 }
 
 // ---------------------------------------------------------------- how attempts fail

@@ -23,7 +23,7 @@ import { TriggerNotFound } from './errors.js';
 import { ownerOf, storedTriggerName } from './owner.js';
 import type { TriggerHost } from './ports.js';
 import { unbindTopic } from './retired-queues.js';
-import { isEventTrigger, isWatched, toTrigger } from './rules.js';
+import { earlierFilters, isEventTrigger, isWatched, toTrigger } from './rules.js';
 import { REMOVAL, type StoredTrigger } from './store.js';
 import { allTriggers, findTrigger, tryTrigger, type ViewDeps, viewsOf } from './views.js';
 
@@ -92,10 +92,12 @@ export class Triggers {
         topicOf(before?.spec) === topicOf(checked) ? (before ?? {}) : {};
       const wasRemoved = before === undefined && (await ports.triggers.receipt(name, [REMOVAL.key])) !== undefined;
       const generation = wasRemoved ? ports.names.name(8) : before?.generation;
+      const setAt = await ports.schedules.now();
+      const earlier = earlierFilters(before, checked, setAt);
       const next: StoredTrigger = {
         spec: checked,
         setBy: by,
-        setAt: await ports.schedules.now(),
+        setAt,
         isLocal,
         failures: 0,
         fired,
@@ -104,6 +106,7 @@ export class Triggers {
         ...(endedAt !== undefined && { endedAt }),
         ...(generation !== undefined && { generation }),
         ...(topicOf(checked) !== undefined && { queue, isSubscribed }),
+        ...(earlier !== undefined && { earlier }),
       };
       if (!(await this.#swap(name, before, next))) continue;
       emitter.emit('trigger.set', { trigger: name, capability: task.capability, by });

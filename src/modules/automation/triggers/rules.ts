@@ -44,6 +44,25 @@ export const keepsUnmatched = (
 
 export const RETIRED = 'the trigger was removed or given another topic while the event waited';
 
+export const REFILTERED = "the trigger's filter was changed while the event waited";
+/** How long an event waits in the queue of a trigger. */
+const MAX_WAIT_MS = 30 * 24 * HOUR_MS;
+
+/** The earlier filters of a trigger that gets the definition `next` at `now`. */
+export function earlierFilters(
+  before: StoredTrigger | undefined,
+  next: CheckedTrigger,
+  now: number,
+): StoredTrigger['earlier'] {
+  const when = before?.spec.when;
+  if (when === undefined || !('topic' in when) || !('topic' in next.when) || when.topic !== next.when.topic)
+    return undefined;
+  const kept = before!.earlier?.filter(({ until }) => until > now - MAX_WAIT_MS);
+  return JSON.stringify(when.match) === JSON.stringify(next.when.match)
+    ? kept
+    : [...(kept ?? []), { match: when.match, until: now }];
+}
+
 /** A trigger on `#` would otherwise react to its own deliveries. */
 export const OF_DELIVERIES: readonly string[] = ['trigger.fired', 'trigger.failed'];
 

@@ -28,11 +28,11 @@ const REDIS = {
     'lockChecks lockEnds lockTasks unlocked expiring backlogGroups backlogGroup backlogStarts',
   ),
   onlyIdsDigestsAndCounts: words(
-    'orderCounter stopping pickList drained oldTombstones outOfTurn tombstones probes seats chosen leftovers lent redriven discarded successes expertise appendedDecision charge',
+    'orderCounter stopping pickList drained oldTombstones outOfTurn tombstones probes seats chosen leftovers lent redriven discarded unfinishedReplay successes expertise appendedDecision charge',
     'feedNumbers feedMissing feedSources feedSeen streamToken answerExpiries answerSizes guestTasks guestDay throughput',
     'autonomy routing triggerActivity triggerReceipt triggerRate triggerReports retiredTriggers notified outputPosition',
     'returnAddress archiveDue erasure streamCopier stoppedTenants tenantKeys endLog',
-    'relays relayQuestions relayAnswer erasedEvents replies failedReplies commitMark referrers referred',
+    'relays relayQuestions relayAnswer erasedEvents completionReaders replies failedReplies commitMark referrers referred',
     'releases releaseCapabilities releaseRuns pinned traits kinds routes',
     'replacing replaced successors holders namedEnds',
   ),
