@@ -153,6 +153,7 @@ export abstract class CoreInstance {
   #offRegistry: Cancel | undefined;
   #stopAlarms: Cancel | undefined;
   readonly #unregisterFormats: Cancel[] = [];
+  readonly #traced: () => Promise<unknown>;
   #closing: Promise<void> | undefined;
   readonly #end = new AbortController();
 
@@ -165,7 +166,7 @@ export abstract class CoreInstance {
     this.config = config;
     this.emitter = createEmitter(id, clock);
     ports.observe(this.emitter);
-    traceTaskEvents(this);
+    this.#traced = traceTaskEvents(this);
     const { emitter } = this;
     this.assigned = new AssignedSender({
       bus,
@@ -423,7 +424,12 @@ export abstract class CoreInstance {
     this.listeners.close();
     this.losses.close();
     await this.offerWatch?.stop();
-    const flushed = Promise.all([this.dispatcher.flushed(), this.taskQueues.stop(), this.topics.flushed()]);
+    const flushed = Promise.all([
+      this.dispatcher.flushed(),
+      this.taskQueues.stop(),
+      this.topics.flushed(),
+      this.#traced(),
+    ]);
     await within(this.ports.clock, FLUSH_MS, flushed);
     const error = Closed(`Instance '${this.id}'`);
     this.#end.abort(error);

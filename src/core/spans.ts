@@ -1,5 +1,6 @@
 // The names and attributes of spans, following OpenTelemetry's conventions for messaging and agents.
-// submit -> send (dispatch) and process (attempt), both children of the submit; request -> serve; publish -> delivery.
+// submit -> run -> task -> process (attempt); request -> serve; publish -> delivery.
+// The spans of runs and tasks are exported when these end (queue/task/trace-events.ts).
 // No object here starts with a spread: adding fields to such a copy takes V8 ten times as long.
 
 import type { Attributes } from '@opentelemetry/api';
@@ -8,15 +9,15 @@ import { exchangeName, taskKey, taskQueue } from '../base/bus/topology.js';
 import { type ErrorRecord, errorRecord } from '../base/errors/record.js';
 import { salvageFields } from '../base/json/parse.js';
 import { PRIORITIES, type Priority, type PriorityClass, toClass } from '../base/priority.js';
-import { redactText } from '../base/telemetry/redact.js';
+import { redactLabels, redactText } from '../base/telemetry/redact.js';
 import { extrasIn, type TraceExtras } from '../base/telemetry/trace-extras.js';
 import {
   addPastSpan,
   addSpanEvent,
   currentExtras,
   currentTraceparent,
+  derivedTraceparent,
   isTracing,
-  linkSpan,
   newTraceparent,
   type PastSpan,
   type RootSpan,
@@ -28,15 +29,7 @@ import {
 } from '../base/telemetry/tracing.js';
 import type { Random } from '../base/time/clock.js';
 import type { EmittedRecord } from './catalog.js';
-import type { TaskMessage } from './tasks/contract.js';
-
-/** What the span of an attempt shows besides the task's message. */
-export interface AttemptTrace {
-  /** The task has been dead before. */
-  readonly isReplay: boolean;
-  /** The recorded spans in which its first MAX_LINKS dependencies completed, as traceparents. */
-  readonly dependencies: readonly string[];
-}
+import type { Labels, Run, Task } from './tasks/contract.js';
 
 /** The data of a task that spans need; a ReadyTask of the store has it. */
 export interface TracedTask {
@@ -48,12 +41,16 @@ export interface TracedTask {
   readonly extras?: TraceExtras | undefined;
   /** The run's label `workflow_type`. */
   readonly workflowType?: string | undefined;
+  readonly labels?: Labels | undefined;
 }
 
 /** One submission: a task, or a run of many. */
 export interface TracedSubmit {
   /** undefined: the store chooses the id, and submittedRun() adds it. */
   readonly run: string | undefined;
+  /** The name of the run. */
+  readonly name?: string | undefined;
+  readonly labels?: Labels | undefined;
   readonly tasks: number;
   readonly exchange: string;
   readonly capability?: string | undefined;
@@ -69,7 +66,7 @@ export interface TracedSubmit {
 }
 
 /**
- * Submits inside the span `submit <exchange>`: a child of the active span or of `parent`, or the root of a new trace.
+ * Submits inside the span `submit <run's name, or exchange>`: a child of the active span or of `parent`, or the root of a new trace.
  * `run` receives the trace context to store with the tasks. The traceparent exists even without an SDK, so that later
  * spans can join the trace.
  */
@@ -85,7 +82,7 @@ export function submitSpan<T>(
   const parent = active === undefined || isElsewhere ? about.parent : undefined;
   return withSpan(
     'producer',
-    `submit ${about.exchange}`,
+    `submit ${about.name === undefined ? about.exchange : redactText(about.name)}`,
     parent,
     () => ofSubmit(about),
     (traceparent) => run(traceparent ?? newTraceparent(random, true), currentExtras(extras)),
@@ -102,7 +99,7 @@ function ofSubmit(about: TracedSubmit): Attributes {
   if (about.capability !== undefined) attributes['muster.capability'] = about.capability;
   if (about.priority !== undefined) attributes['muster.priority'] = about.priority;
   if (about.workflowType !== undefined) attributes.workflow_type = about.workflowType;
-  return attributes;
+  return withLabels(attributes, about.labels);
 }
 
 /** Adds the run's id to the active submit span. */
@@ -112,40 +109,80 @@ export function submittedRun(run: string): void {
 
 const ofRun = (run: string): Attributes => ({ 'messaging.message.conversation_id': run, 'muster.run.id': run });
 
-/**
- * Publishes a task's message inside the span `send <exchange>`, a child of the submit. The message carries the task's
- * own traceparent.
- */
-export function dispatchSpan<T>(
-  task: TracedTask & { readonly body: string },
-  exchange: string,
-  routingKey: string,
-  run: () => T,
-): T {
-  if (!isTracing()) return run();
-  const attributes = (): Attributes => ({
-    'messaging.rabbitmq.destination.routing_key': routingKey,
-    ...messaging('send', 'send', `${exchange}:${routingKey}`),
-    ...ofTask(task, fieldIn(task.body, 'workflow_type')),
-  });
-  const options = { detached: true, leaf: true, extras: fieldIn(task.body, 'trace_extras') };
-  return withSpan('producer', `send ${exchange}`, task.traceparent, attributes, run, options);
+/** The span of a task, which is the parent of its attempts and steps. `traceparent` is that of its submission. */
+export const taskTraceparent = <Given extends string | undefined>(id: string, traceparent: Given) =>
+  derivedTraceparent(traceparent, id);
+const runTraceparent = (id: string, traceparent: string): string => derivedTraceparent(traceparent, `run ${id}`);
+
+/** Work that is replayed ends again. Its first span is exported by then, so each later end adds one with a random id. */
+interface Ending {
+  readonly isFirst: boolean;
+  readonly extras: TraceExtras | undefined;
 }
 
-/** The dispatcher has the message only as a string, which is parsed only if it contains the field. */
-function fieldIn<Name extends 'workflow_type' | 'trace_extras'>(
-  body: string,
-  name: Name,
-): TaskMessage[Name] | undefined {
-  return body.includes(`"${name}":`) ? (JSON.parse(body) as TaskMessage)[name] : undefined;
+export interface TaskEnding extends Ending {
+  readonly workflowType: string | undefined;
+  /** See TracedSubmit. */
+  readonly workflow: string | undefined;
+  /** The trace context with which its run was submitted, unless it is a standalone task. */
+  readonly run: string | undefined;
+  readonly dependencies: readonly { readonly id: string; readonly traceparent: string }[];
+}
+
+/** Adds the span of a finished task, named by its key or else its capability. */
+export function addTaskSpan(task: Task, ending: TaskEnding): void {
+  const { isFirst, extras, workflowType, workflow, run, dependencies } = ending;
+  const { id, status, reason, traceparent = '' } = task;
+  const attributes = ofTask({ ...task, workflowType });
+  attributes['muster.task.status'] = status;
+  if (reason !== undefined) attributes['muster.task.reason'] = reason;
+  if (!isFirst) attributes['muster.task.replay'] = true;
+  // A task that was added to a run from another trace stays below its own submission.
+  const isBelowRun = run !== undefined && traceIdOf(run) === traceIdOf(traceparent);
+  const hasFailed = status === 'dead' || reason === 'refused';
+  addPastSpan(task.key || task.capability, isBelowRun ? runTraceparent(task.run, run) : traceparent, attributes, {
+    from: Date.parse(task.submitted_at),
+    to: Date.parse(task.finished_at!),
+    error: hasFailed ? { code: reason ?? status, message: task.error?.message ?? status } : undefined,
+    extras,
+    workflow,
+    as: isFirst ? taskTraceparent(id, traceparent) : undefined,
+    links: dependencies.map((dependency) => taskTraceparent(dependency.id, dependency.traceparent)),
+  });
+}
+
+/** Adds the span of a finished run, named by its name. `traceparent` is that of its submission. */
+export function addRunSpan(run: Run, traceparent: string, { isFirst, extras }: Ending): void {
+  const { id, status, failed, total, labels } = run;
+  const attributes = withLabels(Object.assign(ofRun(id), { 'muster.run.status': status }), labels);
+  addPastSpan(redactText(run.name ?? labels.workflow_type ?? 'run'), traceparent, attributes, {
+    from: Date.parse(run.submitted_at),
+    to: Date.parse(run.finished_at!),
+    error: status === 'failed' ? { code: status, message: `${failed} of ${total} tasks did not complete.` } : undefined,
+    extras,
+    as: isFirst ? runTraceparent(id, traceparent) : undefined,
+  });
+}
+
+/** Attributes to which Muster, OpenTelemetry or Jaeger give a meaning. */
+const RESERVED = /^(?:error$|(?:error|muster|messaging|gen_ai|otel|span|service|internal|label)\.)/;
+
+/** Adds each label under its own name, so that a search for `repo=ledger` finds it. */
+function withLabels(attributes: Attributes, labels: Labels | undefined): Attributes {
+  if (labels === undefined) return attributes;
+  for (const [name, value] of Object.entries(redactLabels(labels)))
+    attributes[RESERVED.test(name) ? `label.${name}` : name] ??= value;
+  return attributes;
 }
 
 export interface TracedAgent {
   readonly id: string;
   readonly name: string;
+  /** The name that its replicas share. Default: that of the process. */
+  readonly service?: string;
 }
 
-/** Spans name the queue of the task's capability and class, even if the task bypassed it. */
+/** Attributes name the queue of the task's capability and class, even if the task bypassed it. */
 const queueOf = (prefix: string, task: TracedTask): string => taskQueue(prefix, task.capability, classOf(task));
 const classOf = ({ priority }: TracedTask): PriorityClass =>
   typeof priority === 'number' ? priority : toClass(priority);
@@ -162,7 +199,7 @@ function ofAttempt(prefix: string, task: TracedTask, agent: TracedAgent): Attrib
 }
 
 /**
- * Runs an attempt inside the span `process <queue>`, a child of the submit. `run` gets the span's traceparent, and spans
+ * Runs an attempt inside the span `process <capability>`, a child of its task. `run` gets the span's traceparent, and spans
  * that the handler creates are its descendants.
  */
 export function processSpan<T>(
@@ -178,46 +215,31 @@ export function processSpan<T>(
     detached: true,
     extras: task.extras,
     series,
+    service: agent.service,
     workflow: isWorkflow ? (task.workflowType ?? task.capability) : undefined,
   };
-  return withSpan('consumer', `process ${queueOf(prefix, task)}`, task.traceparent, attributes, run, options);
-}
-
-/** Adds to the active attempt what only the store knows. */
-export function describeAttempt({ isReplay, dependencies }: AttemptTrace): void {
-  if (isReplay) tagSpan({ 'muster.task.replay': true });
-  linkSpan(dependencies);
+  const parent = taskTraceparent(task.id, task.traceparent);
+  return withSpan('consumer', `process ${task.capability}`, parent, attributes, run, options);
 }
 
 /** Adds the span of a finished attempt of a bus-only agent, which exports no spans itself. */
 export function addProcessSpan(prefix: string, task: TracedTask, agent: TracedAgent, how: PastSpan): void {
   if (!isTracing()) return;
-  const past = { ...how, extras: task.extras };
-  addPastSpan(
-    `process ${queueOf(prefix, task)}`,
-    task.traceparent ?? '',
-    ofAttempt(prefix, task, agent),
-    past,
-    'consumer',
-  );
+  const past = { ...how, extras: task.extras, service: agent.name };
+  const parent = taskTraceparent(task.id, task.traceparent ?? '');
+  addPastSpan(`process ${task.capability}`, parent, ofAttempt(prefix, task, agent), past, 'consumer');
 }
 
-/** Adds the span `fail <queue>` or `replay <queue>`, a child of the submit, for a change outside an attempt. */
-export function addTaskSpan(
-  name: 'fail' | 'replay',
-  prefix: string,
-  task: TracedTask,
-  at: number,
-  error?: ErrorRecord,
-): void {
-  const how = { from: at, to: at, error, extras: task.extras };
-  addPastSpan(`${name} ${queueOf(prefix, task)}`, task.traceparent ?? '', ofTask(task), how);
+/** Adds a child to the span of a task, for something that has happened to it outside an attempt. */
+export function addSpanToTask(name: string, task: TracedTask, how: PastSpan): void {
+  addPastSpan(name, taskTraceparent(task.id, task.traceparent ?? ''), ofTask(task), { ...how, extras: task.extras });
 }
 
-/** Approves inside the span `approve`, a child of the task's submit. It is linked to the active span, or to `by`. */
+/** Approves inside the span `approve`, a child of the task. It is linked to the active span, or to `by`. */
 export function approveSpan<T>(task: TracedTask, by: string | undefined, run: () => T): T {
   const link = currentTraceparent() ?? by;
-  return withSpan('internal', 'approve', task.traceparent, () => ofTask(task), run, { detached: true, link });
+  const parent = taskTraceparent(task.id, task.traceparent);
+  return withSpan('internal', 'approve', parent, () => ofTask(task), run, { detached: true, link });
 }
 
 export interface TracedRequest {
@@ -245,7 +267,7 @@ export function requestSpan<T>(
   return withSpan('client', `invoke_agent ${request.target}`, from, attributes, run);
 }
 
-/** Serves a request inside the span `process <exchange>`, a child of the caller's span. */
+/** Serves a request inside the span `serve <action>`, a child of the caller's span. */
 export function serveSpan<T>(
   request: TracedRequest,
   headers: IncomingMessage['headers'],
@@ -254,8 +276,8 @@ export function serveSpan<T>(
 ): T {
   if (!isTracing()) return run();
   const attributes = (): Attributes => Object.assign(ofRequest(request, 'process'), ofAgent(agent));
-  const options = { detached: true, extras: extrasIn(headers) };
-  return withSpan('server', `process ${request.exchange}`, traceparentIn(headers), attributes, run, options);
+  const options = { detached: true, extras: extrasIn(headers), service: agent.service };
+  return withSpan('server', `serve ${request.action}`, traceparentIn(headers), attributes, run, options);
 }
 
 /** Publishes an event inside the span `send <exchange>`. `run` gets the traceparent for its headers, like requestSpan(). */
@@ -337,7 +359,7 @@ function messaging(name: string, type: 'create' | 'send' | 'process', destinatio
   };
 }
 
-function ofTask(task: TracedTask, workflowType = task.workflowType): Attributes {
+function ofTask(task: TracedTask): Attributes {
   const dot = task.id.indexOf('.');
   const run = dot < 0 ? task.id : task.id.slice(0, dot);
   const attributes: Attributes = {
@@ -349,8 +371,8 @@ function ofTask(task: TracedTask, workflowType = task.workflowType): Attributes 
     'muster.capability': task.capability,
     'muster.priority': typeof task.priority === 'number' ? PRIORITIES[task.priority] : task.priority,
   };
-  if (workflowType !== undefined) attributes.workflow_type = workflowType;
-  return attributes;
+  if (task.workflowType !== undefined) attributes.workflow_type = task.workflowType;
+  return withLabels(attributes, task.labels);
 }
 
 function ofAgent(agent: TracedAgent): Attributes {

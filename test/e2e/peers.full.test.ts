@@ -92,6 +92,6 @@ it.each(['lowest', 'newest'])('compiles, validates and traces with the %s versio
   };
   const { stdout } = await run(process.execPath, ['main.mjs'], settings).finally(() => collector.close());
   expect(stdout).toBe('2 invalid_input true\n');
-  expect(spans).toContain('process muster.task.total.p2');
+  expect(spans).toContain('process total');
   expect(spans).toContain('span of the application');
 });

@@ -5,7 +5,7 @@ import { startTracing, type TracingOptions } from '../../src/app/telemetry/traci
 import { Throttled } from '../../src/base/errors/errors.js';
 import { addSpanEvent, currentTraceparent, withSpan } from '../../src/base/telemetry/tracing.js';
 import { type Clock, systemRandom } from '../../src/base/time/clock.js';
-import { dispatchSpan, processSpan, requestSpan, serveSpan, submitSpan } from '../../src/core/spans.js';
+import { processSpan, requestSpan, serveSpan, submitSpan } from '../../src/core/spans.js';
 
 export interface TracedProcess {
   readonly role: 'client' | 'agent' | 'hurried';
@@ -25,15 +25,6 @@ async function client(): Promise<object> {
       return { own, active: currentTraceparent() };
     },
   );
-  const task = {
-    id: 'run1',
-    capability: 'summarise',
-    priority: 1,
-    attempt: 1,
-    traceparent: submitted.own,
-    body: '{}',
-  } as const;
-  await dispatchSpan(task, 'muster.task', 'summarise.p1', () => tick());
   return submitted;
 }
 

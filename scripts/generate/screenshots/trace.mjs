@@ -1,21 +1,7 @@
-// The screenshot of a trace, in a private Jaeger. conda-forge has only Jaeger 1.31, which does not accept OTLP.
-import { spawn } from 'node:child_process';
-import { join } from 'node:path';
+// The screenshot of a trace, in a private Jaeger.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { agent, capability, connect } from 'muster';
-import { freePorts, respondsWith } from '../../../dist/interfaces/local/ports.js';
-import { condaEnvironment, onPath } from '../../install/conda.cjs';
-
-const JAEGER = 'jaeger-all-in-one';
-/** By default, each of these servers listens on all addresses. */
-const UNUSED_SERVERS = [
-  'admin.http.host-port',
-  'http-server.host-port',
-  'query.grpc-server.host-port',
-  'processor.jaeger-binary.server-host-port',
-  'processor.jaeger-compact.server-host-port',
-  'processor.zipkin-compact.server-host-port',
-];
+import { startJaeger } from '../../install/jaeger.cjs';
 
 /** A run in which `test` fails twice and is replayed, with the references of the last task. */
 export async function trace(page, path) {
@@ -30,7 +16,7 @@ export async function trace(page, path) {
     await page.mouse.down();
     await page.mouse.move(410, 300, { steps: 5 });
     await page.mouse.up();
-    await page.getByText('process muster.task.deploy').click();
+    await page.getByText('deploy', { exact: true }).last().click();
     await page.getByText('References').click();
     await page.mouse.move(0, 0);
     const first = await page.locator('.span-row').first().boundingBox();
@@ -64,6 +50,7 @@ async function runPipeline(collectorUrl) {
   const ci = await agent('ci', handlers, { concurrency: 2 }).start(client);
   try {
     const { id } = await client.run({
+      name: 'Release 2.4',
       tasks: [
         { key: 'build', capability: 'build' },
         { key: 'lint', capability: 'lint' },
@@ -82,29 +69,4 @@ async function runPipeline(collectorUrl) {
     await ci.stop();
     await client.close();
   }
-}
-
-async function startJaeger() {
-  const program = onPath(JAEGER) ?? join(condaEnvironment('jaeger', [JAEGER], [JAEGER]), 'bin', JAEGER);
-  const [ui, collector, grpc] = await freePorts([undefined, undefined, undefined]);
-  const flags = [
-    `--query.http-server.host-port=127.0.0.1:${ui}`,
-    `--collector.http-server.host-port=127.0.0.1:${collector}`,
-    `--collector.grpc-server.host-port=127.0.0.1:${grpc}`,
-    `--reporter.grpc.host-port=127.0.0.1:${grpc}`,
-    ...UNUSED_SERVERS.map((flag) => `--${flag}=127.0.0.1:0`),
-    '--log-level=error',
-  ];
-  // Jaeger would send spans of its own to a default port.
-  const env = { ...process.env, JAEGER_DISABLED: 'true' };
-  const child = spawn(program, flags, { env, stdio: ['ignore', 'inherit', 'inherit'] });
-  while (!(await respondsWith(ui, '', () => true))) {
-    if (child.exitCode !== null) throw new Error(`${program} exited with ${child.exitCode}`);
-    await sleep(100);
-  }
-  return {
-    url: `http://127.0.0.1:${ui}`,
-    collectorUrl: `http://127.0.0.1:${collector}/api/traces`,
-    stop: () => child.kill(),
-  };
 }

@@ -9,7 +9,7 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { hasReplaced } from '../../base/instances.js';
 import { agentName } from '../../base/names.js';
 import { wholeEnvironment } from '../../base/process/config.js';
-import { rosterLoginOf } from '../../base/process/roster-login.js';
+import { poolOf, rosterLoginOf } from '../../base/process/roster-login.js';
 import { createHandlerLog } from '../../base/telemetry/handler-log.js';
 import { redactorFor } from '../../base/telemetry/own-secrets.js';
 import { type Cancel, sleep } from '../../base/time/clock.js';
@@ -109,10 +109,12 @@ export class RunningAgent {
     const prefix = config.MUSTER_PREFIX;
     const hide = redactorFor(wholeEnvironment(), config);
     const log = createHandlerLog(config.MUSTER_LOG_LEVEL, { component: 'handler', agent_id: id }, ports.logSink, hide);
+    const service = options.name ?? options.pool ?? poolOf(config) ?? id;
     this.#intake = new Intake({
       instance,
       agentId: id,
       agentName: options.name ?? id,
+      service,
       release,
       offers: this.#offers,
       capacity: this.capacity,
@@ -164,6 +166,7 @@ export class RunningAgent {
     this.#responder = new Responder({
       ...ports,
       agentId: id,
+      service,
       prefix,
       emitter,
       losses: instance.losses,

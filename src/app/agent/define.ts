@@ -6,7 +6,7 @@ import { Closed } from '../../base/errors/errors.js';
 import { propertyOf } from '../../base/errors/record.js';
 import { agentName, releaseName } from '../../base/names.js';
 import type { Config } from '../../base/process/config.js';
-import { rosterLoginOf } from '../../base/process/roster-login.js';
+import { poolOf } from '../../base/process/roster-login.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { refuseOptions } from '../../base/validation/surplus.js';
 import { validate } from '../../base/validation/validate.js';
@@ -100,7 +100,14 @@ export function agent(
     return running;
   };
   const connectAndStart = async (config: Config, over: ConnectOptions): Promise<RunningAgent> => {
-    const ports = await openPorts(config, id, over.memory, 'agent', options.name ?? poolOf(config) ?? id, over.hooks);
+    const ports = await openPorts(
+      config,
+      id,
+      over.memory,
+      'agent',
+      options.name ?? options.pool ?? poolOf(config) ?? id,
+      over.hooks,
+    );
     try {
       const instance = await openInstance(ports, config, id);
       watchFleet(instance);
@@ -111,12 +118,6 @@ export function agent(
     }
   };
   return { id, offers: list, start: (over = {}, surplus?: unknown) => outsideWork(() => start(over, surplus)) };
-}
-
-/** The pool whose RabbitMQ login the process uses, if any. */
-function poolOf(config: Config): string | undefined {
-  const login = rosterLoginOf(config);
-  return login?.kind === 'pool' ? login.name : undefined;
 }
 
 /** Adds the agent to /metrics and the health probes of its process. Returns a function that removes it. */

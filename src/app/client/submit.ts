@@ -100,6 +100,8 @@ export async function submitRun(scope: Scope, given: RunOptions): Promise<RunHan
   const parent = checked.traceparent ?? origin?.traceparent;
   const about = {
     run: checked.id,
+    name: checked.name,
+    labels: checked.labels,
     tasks: checked.tasks.length,
     exchange: exchangeName(config.MUSTER_PREFIX, 'task'),
     parent,

@@ -12,7 +12,7 @@ import {
   trace,
 } from '@opentelemetry/api';
 import type { IdGenerator, Sampler, TracerProviderOptions } from '@opentelemetry/sdk-trace';
-import type { SharedTracer, SpanStarter } from '../../base/telemetry/tracing.js';
+import { assignSpanId, type SharedTracer, type SpanStarter } from '../../base/telemetry/tracing.js';
 
 /** The caller loads it, because it is not needed if the host already exports everything. */
 type Sdk = typeof import('@opentelemetry/sdk-trace');
@@ -40,11 +40,12 @@ export function besideHost(
   const isDeclinedByHost = (span: Span): boolean =>
     !started.has(span) && (span.spanContext().traceFlags & TraceFlags.SAMPLED) === 0;
 
-  function startSpan(name: string, options: SpanOptions, context: Context): Span {
+  const startSpan: SpanStarter['startSpan'] = (name, options, context) => {
     const parent = trace.getSpan(context);
     const isCollectorOnly = parent?.spanContext().traceState?.get('muster') === COLLECTOR_ONLY.get('muster');
     const offered = isCollectorOnly ? undefined : host.startSpan(name, options, context);
     const hosted = offered?.isRecording() ? offered : undefined;
+    if (hosted !== undefined) assignSpanId(hosted, options.spanId);
     // Sentry samples no request if it only reports errors. Such a parent is never exported, so a root replaces it.
     const isRoot = parent === undefined || (parent === trace.getActiveSpan() && isDeclinedByHost(parent));
     const traceState = isRoot && !isSameCollector ? COLLECTOR_ONLY : undefined;
@@ -59,7 +60,7 @@ export function besideHost(
     if (hosted === undefined) return own;
     if (isSameCollector) return own.isRecording() ? hosted : own;
     return own.isRecording() ? mirrored(hosted, own) : hosted;
-  }
+  };
   return { startSpan, isDeclinedByHost };
 }
 

@@ -19,6 +19,7 @@ import { type Clock, systemClock } from '../../base/time/clock.js';
 import { besideHost, hostExportsTo, type ProviderConfig } from './host-provider.js';
 import { applyLogLevel, batchesOf, propagatorOf, spanLimitsOf } from './sdk-environment.js';
 import { batching, counted, type Losses } from './span-losses.js';
+import { exporterPerService, namingServices } from './span-services.js';
 import { type OtelSettings, otlpSetting, otlpUrl, type Sampling, samplingOf } from './trace-settings.js';
 
 export const JAEGER_ENDPOINT = 'http://localhost:14268/api/traces';
@@ -133,7 +134,10 @@ function startExporting(
     resource: resourceOf(options, settings),
     sampler: samplerOf(sampling),
     spanLimits: spanLimitsOf(sdk),
-    spanProcessors,
+    spanProcessors: [
+      namingServices((agent) => resourceOf({ ...options, serviceName: `muster-${agent}` }, settings)),
+      ...spanProcessors,
+    ],
   };
   if (host !== undefined) shareTracer(besideHost(host, sdk.trace, config, isSameCollector));
   else if (!register(config, sampling)) return undefined;
@@ -223,12 +227,14 @@ const HUNG_UP = /socket hang up|ECONNRESET|EPIPE/;
 function jaegerExporter(endpoint: string = JAEGER_ENDPOINT): SpanExporter {
   try {
     const jaeger = require('@opentelemetry/exporter-jaeger') as typeof import('@opentelemetry/exporter-jaeger');
-    // shutdown() leaves this timer running. The processor has flushed by then, so a short one is enough.
-    const exporter = new jaeger.JaegerExporter({ endpoint, flushTimeout: 1 });
-    const send = exporter.export.bind(exporter);
-    exporter.export = (spans, done) =>
-      send(spans, (result) => (HUNG_UP.test(result.error?.message ?? '') ? send(spans, done) : done(result)));
-    return exporter;
+    return exporterPerService(() => {
+      // shutdown() leaves this timer running. The processor has flushed by then, so a short one is enough.
+      const exporter = new jaeger.JaegerExporter({ endpoint, flushTimeout: 1 });
+      const send = exporter.export.bind(exporter);
+      exporter.export = (spans, done) =>
+        send(spans, (result) => (HUNG_UP.test(result.error?.message ?? '') ? send(spans, done) : done(result)));
+      return exporter;
+    });
   } catch (error) {
     throw loadError(error);
   }

@@ -22,3 +22,9 @@ export function rosterLoginOf({ AMQP_URL, REDIS_URL, MUSTER_PREFIX: prefix }: Ad
   const name = kind && agentName.safeParse(user.slice(starts[kind].length)).data;
   return kind && name ? { kind, name } : undefined;
 }
+
+/** The pool whose RabbitMQ login the process uses, if any. */
+export function poolOf(config: Parameters<typeof rosterLoginOf>[0]): string | undefined {
+  const login = rosterLoginOf(config);
+  return login?.kind === 'pool' ? login.name : undefined;
+}

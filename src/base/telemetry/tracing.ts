@@ -1,6 +1,7 @@
 // Creates spans with the OpenTelemetry API alone. They go to the SDK that is registered, by tracing-sdk.ts or by the
 // host program. Without an SDK each function only does a check and a call: it allocates nothing, and passes
 // traceparents through unchanged.
+import { hash } from 'node:crypto';
 import { unescape as percentDecode } from 'node:querystring';
 import type {
   Attributes,
@@ -44,8 +45,21 @@ let ownTracer: SpanStarter | undefined;
 let sharedTracer: SharedTracer | undefined;
 
 export interface SpanStarter {
-  startSpan(name: string, options: StartOptions, parent: Context): Span;
+  startSpan(name: string, options: StartOptions & { readonly spanId?: string | undefined }, parent: Context): Span;
 }
+
+/**
+ * Gives a new span a chosen id, for which OpenTelemetry's API has no option. Its SDK exports the object that
+ * spanContext() returns, and Sentry has a field. With any other provider the span keeps its random id.
+ */
+export function assignSpanId(span: Span, spanId: string | undefined): void {
+  if (spanId === undefined || !span.isRecording()) return;
+  Reflect.set(span.spanContext(), 'spanId', spanId);
+  if ('_spanId' in span) span._spanId = spanId;
+}
+
+/** The key in a context of the agent whose spans these are. Muster's exporters use it as the service. */
+export const SERVICE = Symbol.for('muster.service');
 
 /** Starts each span in the host's provider and in a private one. */
 export interface SharedTracer extends SpanStarter {
@@ -164,6 +178,28 @@ export function traceIdOf(traceparent: string | undefined): string | undefined {
   return parseTraceparent(traceparent)?.traceId;
 }
 
+/**
+ * The traceparent of a span that no process holds in memory. Every process derives the same id from `traceparent` and
+ * `identity`, so the span can be a parent or the target of a link before it is exported. Returns `traceparent` itself
+ * without an SDK, or if it is not sampled.
+ */
+export function derivedTraceparent<Given extends string | undefined>(traceparent: Given, identity: string) {
+  const trace = isTracing() ? parseTraceparent(traceparent) : undefined;
+  if (trace === undefined || !isSampled(trace)) return traceparent;
+  const spanId = hash('sha1', `${trace.traceId} ${trace.spanId} ${identity}`).slice(0, 16);
+  return `00-${trace.traceId}-${spanId}-${HEX[trace.traceFlags]}`;
+}
+
+/** Whether this process would record a child of `traceparent`, if that is sampled. */
+export function wouldRecord(traceparent: string | undefined): boolean {
+  const tracer = activeTracer();
+  const remote = parseTraceparent(traceparent);
+  if (tracer === undefined || remote === undefined || !isSampled(remote)) return false;
+  if (sampledTraceId() === remote.traceId) return true;
+  // The span is never ended, and so never exported.
+  return tracer.startSpan('probe', {}, parentContext(remote, true)).isRecording();
+}
+
 /** The trace id of the active span, if it is recorded, so that a collector will know it. */
 export function sampledTraceId(): string | undefined {
   if (activeTracer() === undefined) return undefined;
@@ -176,6 +212,8 @@ export interface SpanOptions {
   readonly extras?: TraceExtras | undefined;
   /** The type of a workflow that begins here. It is baggage, so all later spans get it, unless an outer one has begun. */
   readonly workflow?: string | undefined;
+  /** The name of the agent in which the span and its descendants run. */
+  readonly service?: string | undefined;
   /** The traceparent of a related span that is not the parent: that of the caller who approves a task. */
   readonly link?: string | undefined;
   /** true: without a traceparent begin a new trace, even if a span is active (in a consumer's callback). */
@@ -242,7 +280,8 @@ export function withSpan<T>(
   const remote = parseTraceparent(traceparent);
   const isSkipped = isOwn && remote !== undefined && !isSampled(remote);
   if (isSkipped && options.leaf === true) return run(traceparent);
-  const parent = withWorkflow(parentContext(remote, options.detached === true, options.extras), options.workflow);
+  const inherited = withWorkflow(parentContext(remote, options.detached === true, options.extras), options.workflow);
+  const parent = options.service === undefined ? inherited : inherited.setValue(SERVICE, options.service);
   const described = (): Attributes => withWorkflowType(attributesNow(attributes), parent);
   // The parent stays active, or spans that `run` creates would begin new traces.
   if (isSkipped) return api.context.with(parent, run, undefined, traceparent);
@@ -297,11 +336,15 @@ export function startRootSpan(kind: Kind, name: string, attributes: Attributes):
   return span && { traceparent: formatTraceparent(span.spanContext()), end: () => span.end() };
 }
 
-export interface PastSpan extends Pick<SpanOptions, 'extras' | 'workflow'> {
+export interface PastSpan extends Pick<SpanOptions, 'extras' | 'workflow' | 'service'> {
   /** In ms since 1970. */
   readonly from: number;
   readonly to: number;
   readonly error?: ErrorRecord | undefined;
+  /** Its own traceparent, from derivedTraceparent(). Default: it has a random id. */
+  readonly as?: string | undefined;
+  /** The traceparents of related spans. */
+  readonly links?: readonly string[];
 }
 
 /** Adds a span for something that has already ended, as a child of `traceparent`. */
@@ -309,14 +352,22 @@ export function addPastSpan(
   name: string,
   traceparent: string,
   attributes: Attributes,
-  { from, to, error, extras, workflow }: PastSpan,
+  { from, to, error, extras, workflow, service, as, links = [] }: PastSpan,
   kind: Kind = 'internal',
 ): void {
   const tracer = activeTracer();
   if (tracer === undefined) return;
-  const parent = withWorkflow(parentContext(parseTraceparent(traceparent), true, extras), workflow);
-  const about = { kind: api.SpanKind[KINDS[kind]], startTime: new Date(from) };
-  const span = tracer.startSpan(name, { ...about, attributes: withWorkflowType(attributes, parent) }, parent);
+  const inherited = withWorkflow(parentContext(parseTraceparent(traceparent), true, extras), workflow);
+  const parent = inherited.setValue(SERVICE, service ?? api.context.active().getValue(SERVICE));
+  const about = {
+    kind: api.SpanKind[KINDS[kind]],
+    startTime: new Date(from),
+    attributes: withWorkflowType(attributes, parent),
+    links: links.flatMap(toLinks),
+    spanId: parseTraceparent(as)?.spanId,
+  };
+  const span = tracer.startSpan(name, about, parent);
+  assignSpanId(span, about.spanId);
   if (error !== undefined) {
     span.setAttribute('error.type', error.code);
     span.setStatus({ code: api.SpanStatusCode.ERROR, message: shownError(error).message });
@@ -383,13 +434,6 @@ export function failSpan(error: unknown, type?: string): void {
 export function tagSpan(attributes: Attributes): void {
   if (activeTracer() === undefined) return;
   api.trace.getActiveSpan()?.setAttributes(attributes);
-}
-
-/** Links the active span to the spans that these traceparents name. */
-export function linkSpan(traceparents: readonly string[]): void {
-  if (activeTracer() === undefined) return;
-  // The spans of SDKs before 1.25 cannot add links.
-  api.trace.getActiveSpan()?.addLinks?.(traceparents.flatMap(toLinks));
 }
 
 /** Adds an event to the active span. */

@@ -290,6 +290,7 @@ export async function submitTask(
     tasks: 1,
     exchange: exchangeName(config.MUSTER_PREFIX, 'task'),
     capability: spec.capability,
+    labels: spec.labels,
     parent: origin?.traceparent,
     extras: origin?.traceExtras,
     joinsParent: how.parent !== undefined,

@@ -33,6 +33,8 @@ import { RequestContext, type RequestContextDeps } from './request-context.js';
 export interface ResponderDeps extends RequestContextDeps {
   readonly bus: Bus;
   readonly prefix: string;
+  /** The agent's name in traces. */
+  readonly service?: string;
   readonly losses: Losses;
   readonly middleware?: readonly Middleware[] | undefined;
   readonly offers: ReadonlyMap<string, Offer>;
@@ -147,7 +149,7 @@ export class Responder {
       exchange: exchangeName(prefix, 'request'),
       correlationId: event.correlation_id ?? undefined,
     };
-    return serveSpan(about, message.headers, { id: agentId, name: agentId }, () =>
+    return serveSpan(about, message.headers, { id: agentId, name: agentId, service: this.#deps.service }, () =>
       this.#serve(request, offer, release),
     );
   }

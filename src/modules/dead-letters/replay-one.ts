@@ -42,6 +42,7 @@ import { retiredText } from '../../core/queue/task/rules/of-workflow.js';
 import { APPROVAL } from '../../core/queue/task/rules/reserved-keys.js';
 import { UNTRUSTED_APPROVAL } from '../../core/queue/task/untrusted/rules.js';
 import { scheduleOfTask } from '../../core/schedules/rules.js';
+import { taskTraceparent } from '../../core/spans.js';
 import { publishedTask, type TaskMessage } from '../../core/tasks/contract.js';
 import type { Ancestry } from '../../core/tasks/replay/ancestry.js';
 import { replayIfWanted } from '../../core/tasks/replay/superseded.js';
@@ -271,7 +272,9 @@ async function storeAgain(
   original: IncomingMessage | undefined,
   defaults?: StoredLevel,
 ): Promise<ReplayResult> {
-  const traceparent = letter.traceparent ?? task.traceparent ?? newTraceparent(deps.random, true);
+  const submitted = letter.traceparent ?? task.traceparent ?? newTraceparent(deps.random, true);
+  // The span of the deleted task is exported. The new task continues below it, and so gets another id.
+  const traceparent = letter.death > 0 ? taskTraceparent(id, submitted) : submitted;
   const record = { ...prepareForeign(id, task, traceparent, deps, POLICIES), ...(defaults && { defaults }) };
   const origin = { traceparent, ...placeOf(id, task) };
   // A message that has no death may be as its publisher wrote it, with a budget or a delay to resolve.

@@ -84,26 +84,24 @@ function expectOneTrace(spans: readonly Span[], { own, nested }: { own: string; 
   expect(named).toEqual(
     [
       'submit muster.task',
-      'send muster.task',
-      'process muster.task.summarise.p1',
-      'process muster.task.summarise.p1',
+      'process summarise',
+      'process summarise',
       'think',
       'submit muster.task',
       'invoke_agent critic',
-      'process muster.request',
+      'serve review',
     ].sort(),
   );
   const submit = spans.find((span) => span.id === id)!;
-  const attempt = find(spans, 'process muster.task.summarise.p1', 2);
+  const attempt = find(spans, 'process summarise', 2);
   expect(submit).toMatchObject({ name: 'submit muster.task', parent: '0000000000000000', service: 'client' });
-  expect(find(spans, 'send muster.task')).toMatchObject({ parent: id, service: 'client' });
-  expect(find(spans, 'process muster.task.summarise.p1', 1)).toMatchObject({ parent: id, service: 'scribe' });
-  expect(attempt).toMatchObject({ parent: id, service: 'scribe', logs: ['task.progressed'] });
+  expect(find(spans, 'process summarise', 1)).toMatchObject({ parent: attempt.parent, service: 'scribe' });
+  expect(attempt).toMatchObject({ service: 'scribe', logs: ['task.progressed'] });
   expect(find(spans, 'think').parent).toBe(attempt.id);
   const inner = spans.find((span) => span.id === nested.split('-')[2])!;
   expect(inner).toMatchObject({ name: 'submit muster.task', parent: find(spans, 'think').id });
   expect(find(spans, 'invoke_agent critic').parent).toBe(attempt.id);
-  expect(find(spans, 'process muster.request').parent).toBe(find(spans, 'invoke_agent critic').id);
+  expect(find(spans, 'serve review').parent).toBe(find(spans, 'invoke_agent critic').id);
 }
 
 it("sends Jaeger one 128-bit trace from the submission through the agent to its handler's submissions", async () => {
@@ -122,11 +120,7 @@ it("sends Jaeger one 128-bit trace from the submission through the agent to its 
     'muster.priority': 'P1',
     workflow_type: 'review',
   });
-  expect(find(spans, 'send muster.task').tags).toMatchObject({
-    'span.kind': 'producer',
-    'messaging.destination.name': 'muster.task:summarise.p1',
-  });
-  expect(find(spans, 'process muster.task.summarise.p1', 2).tags).toMatchObject({
+  expect(find(spans, 'process summarise', 2).tags).toMatchObject({
     'span.kind': 'consumer',
     'messaging.operation.name': 'process',
     'messaging.operation.type': 'process',
@@ -142,7 +136,7 @@ it("sends Jaeger one 128-bit trace from the submission through the agent to its 
 
 it('marks a failed attempt with its error, with the password redacted', async () => {
   await fleet('jaeger');
-  const failed = find(jaegerSpans(), 'process muster.task.summarise.p1', 1);
+  const failed = find(jaegerSpans(), 'process summarise', 1);
   expect(failed.tags).toMatchObject({ error: true, 'error.type': 'THROTTLED', 'otel.status_code': 'ERROR' });
   expect(failed.logs).toEqual(['exception']);
   expect(collector.posts.map((post) => post.body.toString('latin1')).join()).not.toContain('hunter2');
@@ -157,7 +151,7 @@ it('sends the same trace to an OTLP collector', async () => {
 it('sends to both, and uses protobuf for OTLP when configured', async () => {
   const tracing = { mode: 'both', serviceName: 'client', jaegerEndpoint: jaegerEndpoint() } as const;
   await run({ role: 'client', tracing }, { OTEL_EXPORTER_OTLP_PROTOCOL: 'http/protobuf' });
-  expect(jaegerSpans()).toHaveLength(2);
+  expect(jaegerSpans()).toHaveLength(1);
   const otlp = collector.posts.filter((post) => post.path === '/v1/traces');
   expect(otlp.map((post) => post.type)).toEqual(['application/x-protobuf']);
   expect(otlp[0]!.body.includes('submit muster.task')).toBe(true);
@@ -167,19 +161,19 @@ it('silently drops spans if no collector listens, and does not keep the process 
   const refused = 'http://127.0.0.1:9';
   const tracing = { mode: 'both', serviceName: 'client', jaegerEndpoint: `${refused}/api/traces` } as const;
   const ended = await run({ role: 'client', tracing }, { OTEL_EXPORTER_OTLP_ENDPOINT: refused });
-  expect(ended).toMatchObject({ code: 0, stderr: '', said: { lost: 4 } });
+  expect(ended).toMatchObject({ code: 0, stderr: '', said: { lost: 2 } });
 });
 
 it('survives an unavailable gRPC collector', async () => {
   const env = { OTEL_EXPORTER_OTLP_PROTOCOL: 'grpc', OTEL_EXPORTER_OTLP_ENDPOINT: 'http://127.0.0.1:9' };
   const ended = await run({ role: 'hurried', tracing: { mode: 'otlp', serviceName: 'client' } }, env);
-  expect(ended).toMatchObject({ code: 0, stderr: '', said: { lost: 2 } });
+  expect(ended).toMatchObject({ code: 0, stderr: '', said: { lost: 1 } });
 });
 
 it('gives up on an unresponsive collector, and the process still exits', async () => {
   collector.answers = false;
   const tracing = { mode: 'both', serviceName: 'client', jaegerEndpoint: jaegerEndpoint() } as const;
-  expect(await run({ role: 'hurried', tracing })).toMatchObject({ code: 0, stderr: '', said: { lost: 4 } });
+  expect(await run({ role: 'hurried', tracing })).toMatchObject({ code: 0, stderr: '', said: { lost: 2 } });
 });
 
 describe('a collector that requires TLS and a client certificate', () => {
@@ -225,8 +219,8 @@ it('starts nothing in mode none', async () => {
 it('still delivers to one collector when the other is down', async () => {
   const tracing = { mode: 'both', serviceName: 'client', jaegerEndpoint: jaegerEndpoint() } as const;
   const { said } = await run({ role: 'client', tracing }, { OTEL_EXPORTER_OTLP_ENDPOINT: 'http://127.0.0.1:9' });
-  expect(said.lost).toBe(2);
-  expect(jaegerSpans()).toHaveLength(2);
+  expect(said.lost).toBe(1);
+  expect(jaegerSpans()).toHaveLength(1);
 });
 
 it('can be restarted in the same process, and leaves nothing registered', async () => {

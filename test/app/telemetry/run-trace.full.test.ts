@@ -37,9 +37,8 @@ function tree(spans: readonly Span[], parent = NONE, depth = 0): string[] {
     const which = key === undefined ? '' : ` ${key}#${attempt}`;
     const ended = span.tags.error === true ? ` failed(${span.tags['error.type']})` : '';
     const logs = span.logs.filter((log) => log !== 'exception');
-    const name = span.name.replaceAll(w.prefix, 'muster').replace(/\.delay\.\d+/, '.delay.N');
-    // The publisher is whichever came first: the client, the agent that released the task, or a manager.
-    const service = name.startsWith('send ') ? 'anyone' : span.service.replace('muster-', '');
+    const name = span.name.replaceAll(w.prefix, 'muster');
+    const service = span.service.replace('muster-', '');
     return `${service}: ${name}${which}${ended}${logs.length > 0 ? ` [${logs.join(' ')}]` : ''}`;
   };
   return spans
@@ -70,28 +69,31 @@ it('is one trace, with retry, death and replay under the original submission', a
   });
   expect(await w.client.approve(`${run.id}.deploy`)).toBe(true);
   await w.until('letter.kept', {}, 60_000);
+  await eventually(
+    () => collector.jaegerSpans(),
+    (spans) => spans.some(({ name }) => name === 'release'),
+  );
   const desk = await DeadLetters.of(w.client.instance, 'ann@desk');
   const report = await desk.replay({ filter: {} });
   expect(report.redriven).toBe(1);
   await w.until('run.finished', { status: 'completed' }, 60_000);
   const expected = [
     'client: submit muster.task [task.ready]',
-    '  ann: fail muster.task.work.p2 deploy#0 failed(dependency_failed)',
-    '  ann: process muster.task.work.p2 build#1 [task.started task.completed]',
-    '  ann: process muster.task.work.p2 deploy#1 [task.started task.completed]',
-    '  ann: process muster.task.work.p2 test#1 failed(attempt_failed) [task.started task.retrying]',
-    '  ann: process muster.task.work.p2 test#2 failed(attempts_exhausted) [task.started task.dead]',
-    '  ann: process muster.task.work.p2 test#3 [task.started task.completed]',
-    '  anyone: send muster.task build#1',
-    '  anyone: send muster.task deploy#1',
-    '  anyone: send muster.task test#1',
-    '  anyone: send muster.task test#3',
-    '  client: approve deploy#0 [task.approved]',
-    '  client: replay muster.task.work.p2 test#3',
+    '  manager: release',
+    '  manager: release failed(failed)',
+    '    ann: build build#1',
+    '      ann: process work build#1 [task.started task.completed]',
+    '    ann: deploy deploy#0 failed(dependency_failed)',
+    '      ann: process work deploy#1 [task.started task.completed]',
+    '      client: approve deploy#0 [task.approved]',
+    '    ann: deploy deploy#1',
+    '    ann: test test#2 failed(attempts_exhausted)',
+    '      ann: process work test#1 failed(attempt_failed) [task.started task.retrying]',
+    '      ann: process work test#2 failed(attempts_exhausted) [task.started task.dead]',
+    '      ann: process work test#3 [task.started task.completed]',
+    '      client: dead letter test#3',
+    '    ann: test test#3',
   ];
-  // On a slow broker, a manager republishes a message that is unconfirmed after 2 s.
-  const withoutCopies = (lines: readonly string[]) =>
-    lines.filter((line, i) => !line.startsWith('  anyone: send') || lines.indexOf(line) === i);
   // The broker's confirm may arrive before the submission has ended.
   const linesOf = (spans: readonly Span[]) =>
     tree(spans).map((line) => line.replace(/^(client: submit .*) task\.dispatched\]$/, '$1]'));
@@ -101,17 +103,9 @@ it('is one trace, with retry, death and replay under the original submission', a
     (lines) => expected.every((line) => lines.includes(line)),
   );
   const spans = collector.jaegerSpans();
-  expect(withoutCopies(linesOf(spans))).toEqual(expected);
-  const attempt = (key: string, number: number): Span =>
-    spans.find(
-      ({ name, tags }) =>
-        name.startsWith('process') &&
-        tags['muster.task.id'] === `${run.id}.${key}` &&
-        tags['muster.task.attempt'] === number,
-    )!;
-  expect(attempt('test', 1).links).toEqual([attempt('build', 1).id]);
-  expect(attempt('deploy', 1).links).toEqual([attempt('test', 3).id]);
-  expect(spans.filter(({ tags }) => tags['muster.task.replay'] === true)).toEqual([attempt('test', 3)]);
+  expect(linesOf(spans)).toEqual(expected);
+  const replayed = spans.filter(({ tags }) => tags['muster.task.replay'] === true);
+  expect(replayed.map(({ name }) => name).sort()).toEqual(['deploy', 'test']);
   // Every span belongs to one trace, the trace recorded in the stored tasks.
   const stored = traceIdOf((await w.client.task(`${run.id}.test`))?.traceparent);
   expect([...new Set(spans.map((span) => span.trace))]).toEqual([stored]);
@@ -149,10 +143,16 @@ it("of a published task has a span for each attempt of a bus-only agent, in the 
     body: Buffer.from(JSON.stringify({ id: 'mail-1', capability: 'mail', order_key: 'k', retry: { base_ms: 1 } })),
   });
   const spans = await eventually(
-    () => collector.jaegerSpans().filter(({ name }) => name === `process ${w.queueOf('mail')}`),
+    () => collector.jaegerSpans().filter(({ name }) => name === 'process mail'),
     (seen) => seen.length === 2,
   );
+  const task = await eventually(
+    () => collector.jaegerSpans().find(({ name }) => name === 'mail'),
+    (found) => found !== undefined,
+  );
   await bob.stop();
-  for (const span of spans) expect(span).toMatchObject({ trace, parent, tags: { 'gen_ai.agent.name': 'Agent bob' } });
+  expect(task).toMatchObject({ trace, parent });
+  for (const span of spans)
+    expect(span).toMatchObject({ trace, parent: task!.id, tags: { 'gen_ai.agent.name': 'Agent bob' } });
   expect(spans.map(({ tags }) => tags['error.type']).sort()).toEqual(['BOUNCED', undefined]);
 });

@@ -32,15 +32,19 @@ const PATHS: Record<string, Path> = {
 };
 
 const EXPECTED = [
-  'process muster.task.order.p2 #1',
-  '  submit muster.task',
-  '    process muster.task.charge.p2 #1 attempt_failed after pack#1',
-  '    process muster.task.charge.p2 #2 after pack#1',
-  '    process muster.task.pack.p2 #1',
-  '    process muster.task.ship.p2 #1 after charge#2 pack#1',
+  'order #1',
+  '  process order #1',
+  '    submit muster.task',
+  '      run',
+  '        charge #2 after pack#1',
+  '          process charge #1 attempt_failed',
+  '          process charge #2',
+  '        pack #1',
+  '          process pack #1',
+  '        ship #1 after charge#2 pack#1',
+  '          process ship #1',
 ];
 
-/** Omits the spans `send`, which exist to show the path. */
 function linesBelow(span: Span, spans: readonly Span[], prefix: string): string[] {
   const { 'muster.task.attempt': attempt, 'error.type': error } = span.tags;
   const links = spans
@@ -48,7 +52,7 @@ function linesBelow(span: Span, spans: readonly Span[], prefix: string): string[
     .map(({ tags }) => `${tags['muster.capability']}#${tags['muster.task.attempt']}`)
     .sort();
   const words = [span.name.replace(prefix, 'muster'), attempt && `#${attempt}`, error, links[0] && 'after', ...links];
-  const children = spans.filter(({ parent, name }) => parent === span.id && !name.startsWith('send '));
+  const children = spans.filter(({ parent }) => parent === span.id);
   const below = children.map((child) => linesBelow(child, spans, prefix)).sort();
   return [words.filter(Boolean).join(' '), ...below.flat().map((line) => `  ${line}`)];
 }
@@ -95,12 +99,12 @@ it.each(CASES)('is the same through every entrance: host %s, %s', async (host, p
     const headers = await shipped;
     for (const [i, entrance] of ENTRANCES.entries()) {
       const attemptOf = (spans: readonly Span[], capability: string) =>
-        spans.find(({ name }) => name === `process ${w.queueOf(capability)}`);
+        spans.find(({ name }) => name === `process ${capability}`);
       const spans = await eventually(
         () => collector.otlpSpans().filter(({ trace }) => trace === traceOf(entrance)),
-        (found) => found.filter(({ name }) => name.startsWith(`process ${w.prefix}.task.`)).length >= 5,
+        (found) => ['order', 'run', 'charge', 'pack', 'ship'].every((one) => found.some(({ name }) => name === one)),
       );
-      const order = attemptOf(spans, 'order')!;
+      const order = spans.find(({ name }) => name === 'order')!;
       expect({ entrance, origin: originOf(order, spans), tree: linesBelow(order, spans, w.prefix) }).toEqual({
         entrance,
         origin: PUBLISHER_SPAN,

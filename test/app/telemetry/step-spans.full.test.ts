@@ -99,7 +99,9 @@ it('has one span for each step, agent call and approval, however often the workf
   const spans = collector.otlpSpans();
   const named = (name: string): Span => spans.find((span) => span.name === name)!;
   const root = spans.find(({ name, tags }) => name.startsWith('submit ') && tags['muster.run.id'] === id)!;
-  for (const span of stepSpans()) expect(span).toMatchObject({ trace: root.trace, parent: root.id });
+  const whole = spans.find(({ tags }) => tags['muster.task.id'] === id && 'muster.task.status' in tags)!;
+  expect(whole.parent).toBe(root.id);
+  for (const span of stepSpans()) expect(span).toMatchObject({ trace: root.trace, parent: whole.id });
   expect(spans.filter(({ parent }) => parent === named('step read').id)).toMatchObject([
     { name: expect.stringMatching(/^submit /) },
   ]);

@@ -191,7 +191,7 @@ describe("with the application's SDK", () => {
     await publishTask({ id: 't1', capability: 'headers', assigned_to: 'ann' });
     await resultOf('t1');
     await fleet.pass(100);
-    expect(spans().map(({ name }) => name)).toContain('process muster.task.headers.p2');
+    expect(spans().map(({ name }) => name)).toContain('process headers');
   });
 
   it('gives each attempt of a cached workflow its own span', async () => {
@@ -207,7 +207,7 @@ describe("with the application's SDK", () => {
       throw Object.assign(new Error('sold out'), { retryable: false });
     });
     await fleet.until(agent('bob', long).start(await fleet.connect('bob')));
-    const attempts = () => spans().filter(({ name }) => name === 'process muster.task.long.p2');
+    const attempts = () => spans().filter(({ name }) => name === 'process long');
     await publishTask({ id: 't1', capability: 'long' });
     await fleet.pass(10_000);
     expect(attempts()).toHaveLength(1);
@@ -216,7 +216,7 @@ describe("with the application's SDK", () => {
     await fleet.pass(10_000);
     const ids = attempts().map((span) => span.spanContext().spanId);
     expect(named).toEqual(ids.map((id) => `00-${TRACE}-${id}-01`));
-    expect(failed().map(({ attributes }) => attributes['muster.task.attempt'])).toEqual([2]);
+    expect(failed().map(({ attributes }) => attributes['muster.task.attempt'])).toEqual([2, 2]);
     expect(spans().find(({ name }) => name === 'own')!.parentSpanContext!.spanId).toBe(ids[1]);
     expect(attempts().map((span) => 'children' in span)).toEqual([false, true]);
   });
@@ -224,8 +224,9 @@ describe("with the application's SDK", () => {
   it('marks each failed attempt once, without secrets', async () => {
     await publishTask({ id: 't1', capability: 'fails', retry: { max_attempts: 2, base_ms: 10 } });
     expect(await failures()).toEqual([
-      'process muster.task.fails.p2: attempt_failed',
-      'process muster.task.fails.p2: attempts_exhausted',
+      'process fails: attempt_failed',
+      'process fails: attempts_exhausted',
+      'fails: attempts_exhausted',
     ]);
     expect(failed()[0]!.status.message).toBe('token=[redacted]');
   });
@@ -238,9 +239,11 @@ describe("with the application's SDK", () => {
     ];
     await publish('muster.submit', 'run', { id: 'r', tasks });
     expect((await failures()).sort()).toEqual([
-      'fail muster.task.asks.p2: dependency_failed',
-      'fail muster.task.headers.p2: dependency_failed',
-      'process muster.task.fails.p2: attempts_exhausted',
+      'a: attempts_exhausted',
+      'b: dependency_failed',
+      'c: dependency_failed',
+      'process fails: attempts_exhausted',
+      'run: failed',
     ]);
   });
 
@@ -248,12 +251,46 @@ describe("with the application's SDK", () => {
     await publishTask({ id: 't1', capability: 'headers', constraints: { requires_approval: true } });
     await fleet.until(() => client.task('t1'));
     await fleet.until(client.refuse('t1', { reason: 'too late' }));
-    expect(await failures()).toEqual(['fail muster.task.headers.p2: refused']);
+    expect(await failures()).toEqual(['headers: refused']);
   });
 
   it('shows a task that misses its deadline without an agent', async () => {
     await fleet.until(client.onBehalfOf({ traceparent }).submit('nobody', {}, { deadlineMs: 1000 }));
-    expect(await failures()).toEqual(['fail muster.task.nobody.p2: deadline']);
+    expect(await failures()).toEqual(['nobody: deadline']);
+  });
+
+  it('gives a span to a task that is cancelled before its first attempt', async () => {
+    const task = await fleet.until(client.onBehalfOf({ traceparent }).submit('nobody'));
+    await fleet.until(client.cancel(task));
+    expect(await failures()).toEqual([]);
+    expect(spans().find(({ name }) => name === 'nobody')!.attributes['muster.task.status']).toBe('cancelled');
+  });
+
+  it('puts the attempts and steps of a workflow below its span', async () => {
+    await publishTask({ id: 't1', capability: 'flow' });
+    await resultOf('t1');
+    await fleet.pass(1000);
+    const whole = spans().find(({ name }) => name === 'flow')!;
+    const below = spans().filter(({ parentSpanContext }) => parentSpanContext?.spanId === whole.spanContext().spanId);
+    expect(new Set(below.map(({ name }) => name))).toEqual(new Set(['process flow', 'sleep rest', 'task child']));
+    expect(whole.attributes).toMatchObject({ workflow_type: 'flow', 'muster.task.status': 'completed' });
+  });
+
+  it('has labels as tags, without secrets, and without a meaning for Jaeger', async () => {
+    await publishTask({ id: 't1', capability: 'headers', labels: { repo: 'a', error: 'true', token: 'hunter2' } });
+    await resultOf('t1');
+    await fleet.pass(1000);
+    expect(spans().map(({ name }) => name)).toEqual(['process headers', 'headers']);
+    for (const { attributes } of spans())
+      expect(attributes).toMatchObject({ repo: 'a', 'label.error': 'true', token: '[redacted]' });
+  });
+
+  it('records nothing for a task whose trace is not sampled', async () => {
+    await publishTask({ id: 't1', capability: 'headers' }, { traceparent: traceparent.replace(/01$/, '00') });
+    await resultOf('t1');
+    await fleet.pass(1000);
+    expect((await client.instance.ports.tasks.traceEnd('t1', 'task')).previous).toBeUndefined();
+    expect(spans()).toEqual([]);
   });
 
   it('shows an attempt whose agent was lost', async () => {
@@ -261,7 +298,7 @@ describe("with the application's SDK", () => {
     const { ports, taskCommands, emitter } = client.instance;
     await ports.tasks.claim({ id, holder: 'gone-1', redelivered: false });
     await fleet.until(rescueAll({ tasks: ports.tasks, taskCommands, emitter }, 'gone-1', 'lease_expired'));
-    expect(await failures()).toEqual(['fail muster.task.nobody.p2: lease_expired']);
+    expect(await failures()).toEqual(['fail nobody: lease_expired']);
   });
 
   it('shows a refused task, and a refused run that names its trace in the body', async () => {
@@ -285,6 +322,6 @@ describe("with the application's SDK", () => {
     const task = { capability: 'headers', labels: { text: '${event.data}' } };
     await fleet.until(client.triggers.set({ name: 'a', when: { topic: 'paid' }, task }));
     await fleet.until(client.onBehalfOf({ traceparent }).publish('paid', 'x'.repeat(300)));
-    expect(await failures()).toEqual([expect.stringMatching(/^fail muster\.task\.muster-trigger/)]);
+    expect(await failures()).toEqual(['fail muster-trigger: not_retryable', 'muster-trigger: not_retryable']);
   });
 });

@@ -15,15 +15,7 @@ import {
   traceIdOf,
   withSpan,
 } from '../../../src/base/telemetry/tracing.js';
-import {
-  addTaskEvent,
-  approveSpan,
-  dispatchSpan,
-  processSpan,
-  requestSpan,
-  serveSpan,
-  submitSpan,
-} from '../../../src/core/spans.js';
+import { addTaskEvent, approveSpan, processSpan, requestSpan, serveSpan, submitSpan } from '../../../src/core/spans.js';
 
 const parent = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
 const traceId = '0af7651916cd43dd8448eb211c80319c';
@@ -66,7 +58,6 @@ describe('without an SDK', () => {
     expect(submitSpan({ ...about, parent }, random, (own) => own)).toBe(parent);
     expect(requestSpan(request, parent, (own) => own)).toBe(parent);
     expect(requestSpan(request, undefined, (own) => own)).toBeUndefined();
-    expect(dispatchSpan(task, 'muster.task', 'k', () => 'sent')).toBe('sent');
     expect(await processSpan('muster', task, agent, async () => 'done')).toBe('done');
     expect(serveSpan(request, { traceparent: parent }, agent, () => 'served')).toBe('served');
     expect(() =>
@@ -179,7 +170,7 @@ describe("with the host program's SDK", () => {
     const boom = () => {
       throw error;
     };
-    expect(() => dispatchSpan(task, 'muster.task', 'k', boom)).toThrow(error);
+    expect(() => serveSpan(request, {}, agent, boom)).toThrow(error);
     await expect(processSpan('muster', task, agent, async () => boom())).rejects.toBe(error);
     for (const span of spans()) {
       expect(span.attributes['error.type']).toBe('BROKER_REFUSED');

@@ -8,25 +8,24 @@ const RECHECK_MS = 600_000;
 export function testTaskReading(stage: () => Stage): void {
   testWatching(stage);
   testReading(stage);
-  testAttemptTrace(stage);
+  testTracedEnds(stage);
 }
 
-function testAttemptTrace(stage: () => Stage): void {
-  describe('the trace of an attempt', () => {
-    it('has the recorded spans of its dependencies', async () => {
-      const { store } = stage();
+function testTracedEnds(stage: () => Stage): void {
+  describe('the traced end', () => {
+    it('of a task names the first task of its run, and its dependencies', async () => {
       await stage().submitRun(['a', 'b', 'c after a b']);
-      const { token } = await stage().claim('r.a');
-      await store.settle({ id: 'r.a', token, holder: 'ann-1', verdict: COMPLETE, span: 'span of a' });
-      await stage().complete('r.b');
-      expect(await store.attemptTrace('r.c')).toEqual({ isReplay: false, dependencies: ['span of a'] });
-      expect(await store.attemptTrace('unknown')).toEqual({ isReplay: false, dependencies: [] });
+      expect(await stage().store.traceEnd('r.c', 'task')).toMatchObject({
+        first: { id: 'r.a' },
+        dependencies: [{ id: 'r.a' }, { id: 'r.b' }],
+      });
     });
 
-    it('is that of a replay once the task has been dead', async () => {
+    it('is remembered until the next one, unless the task is not stored', async () => {
       await stage().submit('a');
-      await stage().run('a', DIE);
-      expect(await stage().store.attemptTrace('a')).toMatchObject({ isReplay: true });
+      const previous = async (id: string, at?: number) => (await stage().store.traceEnd(id, 'task', at)).previous;
+      expect([await previous('a', 5), await previous('a'), await previous('a', 9)]).toEqual([undefined, 5, 5]);
+      expect([await previous('unknown', 5), await previous('unknown')]).toEqual([undefined, undefined]);
     });
   });
 }

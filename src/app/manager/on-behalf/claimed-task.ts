@@ -14,6 +14,7 @@ import { failureOf, unstarted } from '../../../core/queue/attempt/settle.js';
 import { withInputLoaded } from '../../../core/queue/task/large-input.js';
 import { levelOfTask } from '../../../core/queue/task/rules/level.js';
 import type { Untrusted } from '../../../core/queue/task/untrusted/contract.js';
+import { taskTraceparent } from '../../../core/spans.js';
 import { heldAttempt, settleFor, settleForDeps } from '../../../core/tasks/on-behalf/settle.js';
 import { hasEverFailed } from '../../../core/worker/attempt/failure-records.js';
 import { databaseRefusal, needsDatabase, outageRefusal } from '../../../core/workflows/histories/needs-database.js';
@@ -149,7 +150,7 @@ function toHttpTask(claimed: Claimed): HttpTask {
     timeout_seconds: constraints?.timeout,
     grace_seconds: graceMs && graceMs / 1000,
     ...(deadlineAt === undefined ? {} : { deadline_at: new Date(deadlineAt).toISOString() }),
-    traceparent,
+    traceparent: taskTraceparent(id, traceparent),
     trace_extras: message.trace_extras,
     root,
     parent,

@@ -8,7 +8,7 @@
 --   verdict: "complete", or the name of a function in verdicts.lua
 --   output: JSON
 --   error: JSON
---   details: JSON of the other fields of the verdict; see `verdictDetails` in settlement.ts. Also `span`
+--   details: JSON of the other fields of the verdict; see `verdictDetails` in settlement.ts
 --   unstarted: 1 if the attempt ended before its handler
 -- Reply, per settlement: "settled" if all other values are empty, or a list of
 --   "settled" | "stale": the token is not the latest | "unknown": there is no such task
@@ -61,7 +61,6 @@ local function encode_answer(changes)
 end
 
 local function complete(settlement, task, changes)
-  if settlement.span then redis.call('HSET', KEY.task(settlement.id), TASK.span, settlement.span) end
   end_task(
     settlement.id,
     'completed',

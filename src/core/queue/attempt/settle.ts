@@ -63,8 +63,8 @@ export interface EndedAttempt {
   readonly maxAttempts: number;
   readonly durationMs: number;
   readonly isWorkflow?: boolean;
-  /** The traceparent of its span, if that is recorded. */
-  readonly span?: string | undefined;
+  /** Shows whether its trace is sampled. */
+  readonly traceparent?: string | undefined;
   /** The input matched its schema. Only agents with the SDK report it. */
   readonly hasCalledHandler?: boolean;
   /** Whether newly ready dependents may be assigned to agents with free slots. */
@@ -117,11 +117,8 @@ export async function settleAttempt(
   let verdict = forBegunWork(amended, attempt, finalAdviceFor(end, attempt));
   if (verdict.do === 'complete' && deps.values.isLarge(verdict.output))
     verdict = await completeWithBlob(deps, attempt, verdict.output);
-  const isCompleted = verdict.do === 'complete';
   const isUnstarted = 'isUnstarted' in end ? end.isUnstarted : undefined;
-  // Only a task of a run can have dependents.
-  const span = isCompleted && id.includes('.') ? attempt.span : undefined;
-  let settlement: Settlement = { id, token, holder, verdict, isUnstarted, span, assigns };
+  let settlement: Settlement = { id, token, holder, verdict, isUnstarted, assigns };
   for (let tries = 1; ; tries++) {
     try {
       // First, so that no caller sees a result that a loss of Redis could take back.
@@ -139,7 +136,7 @@ export async function settleAttempt(
       await reportAndWait(clock, emitter, 'settle', error);
       if (!attempt.shouldRetry(tries)) throw error;
       // The lost response may have assigned tasks, which intake/lost-claims.ts recovers.
-      settlement = { id, token, holder, verdict, isUnstarted, span };
+      settlement = { id, token, holder, verdict, isUnstarted };
     }
   }
 }
@@ -233,7 +230,7 @@ export async function handBack(
 }
 
 function announce(emitter: Emitter, decided: Verdict, { late }: SettleAnswer, ended: EndedAttempt): void {
-  const { id: task, capability, attempt, agent } = ended;
+  const { id: task, capability, attempt, agent, traceparent } = ended;
   const verdict = late === true ? diedLate(decided) : decided;
   const place = attemptFields(task, ended.root, ended.message);
   switch (verdict.do) {
@@ -245,6 +242,7 @@ function announce(emitter: Emitter, decided: Verdict, { late }: SettleAnswer, en
       if (workflow_type !== undefined) completed = { ...completed, workflow_type };
       emitter.emit('task.completed', undoes === undefined ? completed : { ...completed, undoes }, {
         output: verdict.isBlob === true ? undefined : verdict.output,
+        traceparent,
       });
       break;
     }
@@ -261,7 +259,7 @@ function announce(emitter: Emitter, decided: Verdict, { late }: SettleAnswer, en
           error: verdict.error.message,
           ...place,
         },
-        { agent },
+        { agent, traceparent },
       );
       break;
     }
@@ -287,11 +285,11 @@ function announce(emitter: Emitter, decided: Verdict, { late }: SettleAnswer, en
           error: verdict.error.message,
           ...place,
         },
-        { agent },
+        { agent, traceparent },
       );
       break;
     case 'skip':
-      emitter.emit('task.cancelled', { task, capability, reason: 'skipped' });
+      emitter.emit('task.cancelled', { task, capability, reason: 'skipped' }, { traceparent });
       break;
     case 'decline':
       break;

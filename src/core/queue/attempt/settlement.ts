@@ -5,8 +5,8 @@ import { HOLDING_CODES } from './rules/verdict.js';
 import type { Settlement, Verdict } from './store.js';
 
 /** The holder is omitted, because the token identifies the attempt. */
-export function addSettlement(args: Argument[], { id, token, verdict, isUnstarted, span }: Settlement): void {
-  const details = span === undefined ? verdictDetails(verdict) : { ...verdictDetails(verdict), span };
+export function addSettlement(args: Argument[], { id, token, verdict, isUnstarted }: Settlement): void {
+  const details = verdictDetails(verdict);
   args.push(
     id,
     token,

@@ -144,8 +144,6 @@ export interface Settlement {
   readonly token: number;
   readonly holder: string;
   readonly verdict: Verdict;
-  /** With `complete`: the traceparent of the attempt's span, to which the spans of dependents link. */
-  readonly span?: string | undefined;
   /** The handler did not start. Unless the task is suspended, its limits get their tokens back. */
   readonly isUnstarted?: true | undefined;
   /** Whether newly ready dependents may be assigned to agents with free slots. */

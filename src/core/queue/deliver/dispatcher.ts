@@ -16,7 +16,6 @@ import { splitTaskId } from '../../../base/names.js';
 import { PRIORITIES } from '../../../base/priority.js';
 import { sleep } from '../../../base/time/clock.js';
 import type { PendingWork } from '../../pending-work.js';
-import { dispatchSpan } from '../../spans.js';
 import { withRequest } from '../replies/request.js';
 import type { ReadyTask } from '../task/store-types.js';
 import { isAssigned } from './assigned/sender.js';
@@ -154,9 +153,7 @@ export class Dispatcher {
     const exchange = exchangeName(prefix, task.assignedTo === undefined ? 'task' : 'agent');
     const routingKey = task.assignedTo ?? taskKey(task.capability, task.priority);
     try {
-      await dispatchSpan(task, exchange, routingKey, () =>
-        bus.publish(taskMessageOf(task, exchange, routingKey, cloudEvents, copy)),
-      );
+      await bus.publish(taskMessageOf(task, exchange, routingKey, cloudEvents, copy));
     } catch (error) {
       return this.#publishFailed(task, tries, error);
     }

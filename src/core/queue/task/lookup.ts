@@ -1,7 +1,6 @@
 // How the kernel reads tasks. A task's public record also shows the fields of the policies, so core/tasks/queries/
 // implements this.
 
-import type { AttemptTrace } from '../../spans.js';
 import type { PastAttempt, Run, Task, TaskOutcome, TaskState } from '../../tasks/contract.js';
 
 /** A task's place among the unfinished tasks of its order key. */
@@ -11,8 +10,15 @@ export interface OrderPlace {
   readonly ahead: number;
 }
 
-/** OpenTelemetry's SDKs drop further links by default. */
-export const MAX_LINKS = 128;
+/** What the span of a finished task or run refers to. */
+export interface TracedEnd {
+  /** The end whose span was exported before, in Unix ms. */
+  readonly previous: number | undefined;
+  /** The first task of the run, unless that began as a standalone task. */
+  readonly first: { readonly id: string; readonly traceparent: string } | undefined;
+  /** The first 128. */
+  readonly dependencies: readonly { readonly id: string; readonly traceparent: string }[];
+}
 
 /** The request and answer are JSON text. */
 export interface StoredHandoff {
@@ -130,7 +136,8 @@ export interface TaskLookup {
   history(id: string): Promise<readonly PastAttempt[]>;
   /** The outcomes of the task's dependencies, by key. Only completed tasks have an output. */
   dependencies(id: string): Promise<Readonly<Record<string, TaskOutcome>>>;
-  attemptTrace(id: string): Promise<AttemptTrace>;
+  /** Records that the span for the end at `at` is exported. Without `at`, it only reads. */
+  traceEnd(id: string, kind: 'task' | 'run', at?: number): Promise<TracedEnd>;
   /** Returns undefined if the task is not an unfinished task of this order key. */
   placeInOrder(id: string, orderKey: string): Promise<OrderPlace | undefined>;
 }

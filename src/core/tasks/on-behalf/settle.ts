@@ -100,6 +100,7 @@ export async function settleFor(
     ...held,
     agent: agentOf(holder),
     message,
+    traceparent: message.traceparent,
     offered: deps.offered(capability, holder),
     durationMs: began === undefined ? 0 : Math.max(0, deps.clock.now() - began),
     assigns: deps.taskCommands.assigns,
@@ -139,7 +140,16 @@ function traceAttempt(
   const now = clock.now();
   addProcessSpan(
     prefix,
-    { id, capability, attempt, priority: toPriority(priority), traceparent, extras, workflowType },
+    {
+      id,
+      capability,
+      attempt,
+      priority: toPriority(priority),
+      traceparent,
+      extras,
+      workflowType,
+      labels: message.labels,
+    },
     { id: agent, name: nameOf(agent) },
     { from: now - durationMs, to: now, error: 'error' in end ? end.error : undefined },
   );

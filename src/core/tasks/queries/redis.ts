@@ -1,4 +1,4 @@
-// The read-only methods of the Redis TaskStore.
+// The queries of the Redis TaskStore.
 
 import { countOf, sum } from '../../../base/counts.js';
 import { cursorPages } from '../../../base/cursor-pages.js';
@@ -15,7 +15,7 @@ import { LOCKS_PLACE } from '../../policies/limits/uses.js';
 import { isConfirmed } from '../../queue/deliver/rules/outbox.js';
 import type { TaskConnection } from '../../queue/task/connection.js';
 import { EPOCH } from '../../queue/task/keys.js';
-import { MAX_LINKS, type RunCursor, type TaskCursor } from '../../queue/task/lookup.js';
+import type { RunCursor, TaskCursor } from '../../queue/task/lookup.js';
 import { RUN_PATTERN } from '../../queue/task/rules/of-pattern.js';
 import { splitLines } from '../../queue/task/rules/tool-errors.js';
 import type { Expiring, Overdue } from '../../queue/timers/store.js';
@@ -32,7 +32,6 @@ import {
   iso,
   isWantedRun,
   isWantedTask,
-  latestDeath,
   runOfOne,
   searchedError,
   searchedStrings,
@@ -66,6 +65,7 @@ const PREFILTER_COST = 0.1;
 const FOLDER = 'core/tasks/queries';
 const filterTasks = loadScript(FOLDER, 'filter-tasks');
 const filterRoots = loadScript(FOLDER, 'filter-roots');
+const traceEnd = loadScript(FOLDER, 'trace-end');
 const runTenants = loadScript(FOLDER, 'run-tenants');
 /** The number of tasks or index entries read per call. */
 const PAGE = 100;
@@ -522,17 +522,17 @@ export function taskQueries(connection: TaskConnection) {
       });
     },
 
-    attemptTrace(id) {
-      return query('attemptTrace', async () => {
-        const { run } = splitTaskId(id);
-        const [[deaths, moves], after] = await Promise.all([
-          redis.hmget(keys.task(id), TASK.deaths.stored, TASK.moved_from.stored),
-          run === id ? [] : redis.lrange(keys.after(id), 0, MAX_LINKS - 1),
-        ]);
-        const linked = after.map((entry) => joinTaskId(run, toDependency(entry).task));
-        const spans = await Promise.all(linked.map((other) => redis.hget(keys.task(other), TASK.span.stored)));
-        const death = latestDeath({ deaths: deaths ? Number(deaths) : undefined, moved_from: moves ?? undefined });
-        return { isReplay: death !== undefined, dependencies: spans.filter((span) => span !== null) };
+    traceEnd(id, kind, at) {
+      return query('traceEnd', async () => {
+        type Member = [id: string, traceparent: string];
+        const reply = await runScript(redis, traceEnd, [keys.prefix, '', 0, id, kind, at ?? '']);
+        const [previous, first, dependencies] = reply as [string, Member | [], Member[]];
+        const toMember = ([id, traceparent]: Member) => ({ id, traceparent });
+        return {
+          previous: previous === '' ? undefined : Number(previous),
+          first: first.length === 0 ? undefined : toMember(first),
+          dependencies: dependencies.map(toMember),
+        };
       });
     },
 

@@ -45,7 +45,13 @@ export async function submitPublishedRun(
     const origin = { traceparent, traceExtras: extrasIn(message.headers), isAccepted: isUncapped, reply };
     return taskCommands.submissions.submitRun(keyed, origin, undefined, { ...arrival, expiresInMs });
   };
-  const about = { run: spec.id, tasks: spec.tasks.length, exchange: message.exchange };
+  const about = {
+    run: spec.id,
+    name: spec.name,
+    labels: spec.labels,
+    tasks: spec.tasks.length,
+    exchange: message.exchange,
+  };
   return given === undefined ? submitSpan(about, ports.random, submit) : submit(given);
 }
 

@@ -83,8 +83,6 @@ export class Executor {
   readonly runner: Runner;
   /** Set from the start of a cached suspension until the task resumes here. The attempt is not settled again. */
   #isCached = false;
-  /** The traceparent of the attempt's span, if that is recorded. */
-  span: string | undefined;
   /** Ends the span at a suspension whose code stays in memory, and starts that of the next attempt. */
   cachedSpans: { end(): void; next(): void } | undefined;
   readonly #deps: ExecutorDeps;
@@ -451,7 +449,7 @@ class Ended implements EndedAttempt {
   readonly assigns: boolean;
   readonly isWorkflow: boolean;
   readonly hasCalledHandler: boolean;
-  readonly span: string | undefined;
+  readonly traceparent: string;
   readonly #lifetime: Lifetime;
   readonly #context: Attempt;
   readonly #offer: Offer | undefined;
@@ -473,7 +471,7 @@ class Ended implements EndedAttempt {
     this.assigns = deps.assigns();
     this.isWorkflow = executor.isWorkflow;
     this.hasCalledHandler = attempt.hasCalledHandler;
-    this.span = executor.span;
+    this.traceparent = executor.attempt.traceparent;
     this.#lifetime = lifetime;
     this.#context = attempt;
     this.#offer = offer;

@@ -34,6 +34,8 @@ export interface IntakeOptions {
   readonly instance: CoreInstance;
   readonly agentId: string;
   readonly agentName: string;
+  /** The agent's name in traces. */
+  readonly service: string;
   readonly release: string | undefined;
   readonly offers: ReadonlyMap<string, Offer>;
   /** How many tasks may run concurrently, and how many of these slots are reserved for P0. */
@@ -126,6 +128,7 @@ export class Intake {
       offers,
       releaseWatch,
       agentName,
+      service: options.service,
       attempt,
       ackAfterMs,
       onRetry: (inMs) => this.#picks.expectRetry(inMs),

@@ -8,7 +8,7 @@ import { RETRY_DELAY_MS, reportAndWait, untilStored } from '../../../base/async/
 import { inBackground, repeat, reportFailure, type Service } from '../../../base/async/service.js';
 import type { Delivery } from '../../../base/bus/port.js';
 import { isStoreOutage } from '../../../base/errors/store-outage.js';
-import { isRecording, isTracing, SpanSeries } from '../../../base/telemetry/tracing.js';
+import { isTracing, SpanSeries } from '../../../base/telemetry/tracing.js';
 import { sleep } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
 import { isLeftToOtherRelease } from '../../policies/releases/other-release.js';
@@ -21,7 +21,7 @@ import { pickTask } from '../../queue/routing/pick.js';
 import type { PickKind } from '../../queue/routing/pick-lists.js';
 import { LeaseLost } from '../../queue/task/errors.js';
 import { WORKFLOW_TAG } from '../../queue/task/rules/of-workflow.js';
-import { describeAttempt, processSpan } from '../../spans.js';
+import { processSpan } from '../../spans.js';
 import type { TaskMessage } from '../../tasks/contract.js';
 import { type Executed, Executor, type ExecutorDeps } from '../attempt/executor.js';
 import { type CheckedOffer, OfferedTask } from '../attempt/offered-task.js';
@@ -48,6 +48,8 @@ export interface TaskRunnerDeps {
   readonly releaseWatch: ReleaseWatch | undefined;
   /** Shown in traces. */
   readonly agentName: string;
+  /** The agent's name in traces. */
+  readonly service: string;
   readonly attempt: ExecutorDeps;
   readonly ackAfterMs: number | undefined;
   /** Called when an attempt has failed or was deferred, with the time until its retry is due. */
@@ -352,7 +354,7 @@ export class TaskRunner {
   }
 
   #callInSpan(executor: Executor, { message, traceparent }: ClaimedTask): Promise<Executed> {
-    const { instance, agentName: name } = this.#deps;
+    const { instance, agentName: name, service } = this.#deps;
     const { attempt } = executor;
     const traced = {
       id: attempt.id,
@@ -362,27 +364,21 @@ export class TaskRunner {
       traceparent,
       extras: message.trace_extras,
       workflowType: message.workflow_type,
+      labels: message.labels,
     };
-    let described: Promise<void> | undefined;
     const enter = (own: string | undefined): void => {
       attempt.traceparent = own ?? traceparent;
-      if (!isRecording()) return;
-      executor.span = own;
-      described = instance.ports.tasks
-        .attemptTrace(attempt.id)
-        .then(describeAttempt, (error) => reportFailure(instance.emitter, 'trace', error));
     };
     const call = (own: string | undefined): Promise<Executed> => {
       enter(own);
-      // The handler does not wait for the read, but the span must not end before it.
-      return described === undefined ? executor.call() : executor.call().finally(() => described);
+      return executor.call();
     };
     const series = new SpanSeries();
     executor.cachedSpans = {
       end: () => series.end(),
       next: () => series.next({ 'muster.task.attempt': attempt.attempt }, enter),
     };
-    return processSpan(instance.config.MUSTER_PREFIX, traced, { id: attempt.agent, name }, call, {
+    return processSpan(instance.config.MUSTER_PREFIX, traced, { id: attempt.agent, name, service }, call, {
       series,
       isWorkflow: executor.isWorkflow,
     });

@@ -1,9 +1,10 @@
-// The spans of steps, named `<kind> <name>`. All are children of the task's submission, so that the steps of all
+// The spans of steps, named `<kind> <name>`. All are children of the task's span, so that the steps of all
 // attempts form one list. A span is created only where a step runs or its end is recorded, so a replay creates none.
 
 import type { Attributes } from '@opentelemetry/api';
 import { redactText } from '../../../base/telemetry/redact.js';
 import { addPastSpan, isTracing, withSpan } from '../../../base/telemetry/tracing.js';
+import { taskTraceparent } from '../../spans.js';
 import type { StepKind } from '../histories/contract.js';
 import { isInternal, type StepEntry } from '../histories/history.js';
 import type { Host } from './host.js';
@@ -14,13 +15,15 @@ const KEYED = /^#(?:tasks?|sleep|approval \d+|once \d+):(.+)$/s;
 /** undefined: the name is generated, and would make span names unbounded. */
 const labelOf = (name: string): string | undefined => (isInternal(name) ? KEYED.exec(name)?.[1] : name);
 
+const parentOf = (host: Host): string => taskTraceparent(host.id, host.submitTraceparent);
+
 /** Runs the code of a step inside its span. Each retry has a span of its own. */
 export function traceCode<T>(host: Host, name: string, attempt: number, run: () => T): T {
   const label = isTracing() ? labelOf(name) : undefined;
   if (label === undefined) return run();
   const attributes = (): Attributes => ({ ...ofStep(host, 'step', name), 'muster.step.attempt': attempt });
   const options = { extras: host.message.trace_extras };
-  return withSpan('internal', `step ${redactText(label)}`, host.submitTraceparent, attributes, () => run(), options);
+  return withSpan('internal', `step ${redactText(label)}`, parentOf(host), attributes, () => run(), options);
 }
 
 /**
@@ -43,7 +46,7 @@ export function traceWaits(host: Host, entries: readonly StepEntry[], workflow: 
     };
     const title = label === undefined ? kind : `${kind} ${redactText(label)}`;
     const how = { from: at - ms, to: at, error, extras: host.message.trace_extras, workflow };
-    addPastSpan(title, host.submitTraceparent, attributes, how);
+    addPastSpan(title, parentOf(host), attributes, how);
   }
 }
 

@@ -49,7 +49,7 @@ const BY_ID = [
   'once',
   'oweReply',
   'placeInOrder',
-  'attemptTrace',
+  'traceEnd',
   'progress',
   'question',
   'readers',

@@ -57,6 +57,10 @@ it.each(['agent', 'manager'])('gives a task without a traceparent one root span 
   await client.instance.ports.bus.publish({ exchange: 'muster.task', routingKey: 'task.work.p2', body });
   await fleet.until(() => client.task('t1'));
   running.resume();
-  await fleet.until(() => paths().some((path) => path.includes('process')));
-  expect(paths().sort()).toEqual(['submit muster.task', 'submit muster.task > process muster.task.work.p2']);
+  await fleet.until(() => paths().some((path) => path.endsWith('> work')));
+  expect(paths().sort()).toEqual([
+    'submit muster.task',
+    'submit muster.task > work',
+    'submit muster.task > work > process work',
+  ]);
 });

@@ -15,7 +15,6 @@ import type { Bus } from '../../../../base/bus/port.js';
 import { exchangeName, instanceKey } from '../../../../base/bus/topology.js';
 import type { Cancel, Clock } from '../../../../base/time/clock.js';
 import type { Emitter } from '../../../emitter.js';
-import { dispatchSpan } from '../../../spans.js';
 import type { QueueStore } from '../../task/store.js';
 import type { AssignedTask, ReadyTask } from '../../task/store-types.js';
 import { ASSIGNED, encodeTask, encodeTasks } from './message.js';
@@ -173,7 +172,6 @@ export class AssignedSender {
 
   #announce(task: AssignedTask): void {
     const { id, capability, assigned } = task;
-    dispatchSpan(task, this.#exchange, assigned.holder, () => undefined);
     this.#deps.emitter.emit('task.dispatched', {
       task: id,
       capability,
