@@ -123,6 +123,8 @@ export type {
   DeadLetterQueue,
   DeadLetterReplay,
   DeadLetterReplayOptions,
+  EraseOptions,
+  EraseTarget,
   Queues,
 } from './interfaces/operations/sdk.js';
 export type { Notifications } from './modules/automation/notifications/client.js';
@@ -183,3 +185,4 @@ if (typeof jest !== 'undefined') {
 }
 
 export type { PublishOptions } from './app/client/client.js';
+export type { WorkErasure } from './modules/storage/erasure/contract.js';

@@ -82,6 +82,7 @@ import { replayKeys } from '../modules/dead-letters/replays/keys.js';
 import { archiveEvents } from '../modules/storage/archive/events.js';
 import { archiveKeys } from '../modules/storage/archive/keys.js';
 import { configurationKeys } from '../modules/storage/configuration/keys.js';
+import * as erasureErrors from '../modules/storage/erasure/errors.js';
 import { recoveryEvents } from '../modules/storage/recovery/events.js';
 import { recoveryKeys } from '../modules/storage/recovery/keys.js';
 import * as exposureErrors from '../modules/tenancy/exposure/errors.js';
@@ -111,6 +112,7 @@ const errors = [
   voteErrors,
   budgetErrors,
   tenantErrors,
+  erasureErrors,
   modelErrors,
   blobErrors,
   artifactErrors,

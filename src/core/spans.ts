@@ -6,7 +6,7 @@
 import type { Attributes } from '@opentelemetry/api';
 import type { IncomingMessage } from '../base/bus/port.js';
 import { exchangeName, taskKey, taskQueue } from '../base/bus/topology.js';
-import { type ErrorRecord, errorRecord } from '../base/errors/record.js';
+import { errorRecord } from '../base/errors/record.js';
 import { salvageFields } from '../base/json/parse.js';
 import { PRIORITIES, type Priority, type PriorityClass, toClass } from '../base/priority.js';
 import { redactLabels, redactText } from '../base/telemetry/redact.js';

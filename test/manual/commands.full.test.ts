@@ -456,6 +456,12 @@ it('API keys and the journal', async () => {
   expect(printed).toEqual([has(id!), has('agent.join'), ANY, has('intact'), ANY, has('intact')]);
 });
 
+it('an erasure of a label spares other work', async () => {
+  const id = await aTask('greet', { name: 'Ann' });
+  expect(await printedBy(example('operations/erasure', 'muster erase'))).toEqual([has('nothing'), has('nothing')]);
+  expect(await w.client.task(id)).toBeDefined();
+});
+
 it('a purge spares recent work', async () => {
   const id = await aTask('greet', { name: 'Ann' });
   expect((await printedBy(example('operations/storage', 'muster purge')))[0]).toContain('Would keep');

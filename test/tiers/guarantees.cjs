@@ -79,7 +79,7 @@ const GUARANTEES = {
     'faults/releases-redis-lost.live.test.ts',
     '*/postgres-store.live.test.ts',
   ],
-  Erasure: ['modules/tenancy/tenants/erase.live.test.ts'],
+  Erasure: ['modules/tenancy/tenants/erase.live.test.ts', 'modules/storage/erasure/erase.live.test.ts'],
 };
 
 module.exports = { GUARANTEES };

@@ -37,6 +37,7 @@ const CLIENT = {
   streamResponse: 2,
   runOutcome: 2,
   cancel: 2,
+  erase: 2,
   skip: 2,
   complete: 3,
   setPriority: 2,

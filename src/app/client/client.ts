@@ -58,7 +58,7 @@ import type { Stored } from '../../core/workflows/engine/values.js';
 import type { Workflows } from '../../core/workflows/histories/client.js';
 import type { StreamResponseOptions, StreamTokenOptions } from '../../integrations/ai/web/contract.js';
 import type { Conversations } from '../../integrations/chat/conversations/client.js';
-import type { Backlog, DeadLetterQueue, Queues } from '../../interfaces/operations/sdk.js';
+import type { Backlog, DeadLetterQueue, EraseOptions, EraseTarget, Queues } from '../../interfaces/operations/sdk.js';
 import type { Autonomy } from '../../modules/automation/autonomy/client.js';
 import type { Notifications } from '../../modules/automation/notifications/client.js';
 import type { Releases } from '../../modules/automation/releases/client.js';
@@ -68,6 +68,7 @@ import type { Handoffs } from '../../modules/collaboration/handoffs/client.js';
 import type { Sessions } from '../../modules/collaboration/sessions/client.js';
 import type { Threads } from '../../modules/collaboration/threads/client.js';
 import type { Votes } from '../../modules/collaboration/votes/client.js';
+import type { WorkErasure } from '../../modules/storage/erasure/contract.js';
 import type { Tenants } from '../../modules/tenancy/tenants/client.js';
 import type { WaitingApproval } from '../../modules/views/tasks/contract.js';
 import type { TaskTree } from '../../modules/views/tree/contract.js';
@@ -75,7 +76,7 @@ import type { Instance } from '../instance.js';
 import { ARITIES, checkClientArguments, withCheckedArguments } from './arguments.js';
 import { approveTask, cancelRun, cancelTask, refuseTask, resolveTask, setPriority } from './control.js';
 import { type PublishOptions, publishEvent, subscribeTo } from './events.js';
-import { FEATURES } from './features.js';
+import { FEATURES, operations } from './features.js';
 import { awaitRun, awaitTask } from './outcomes.js';
 import { findApprovals, readTask, readTasks, readTree } from './queries.js';
 import { ask, broadcast, gather } from './requests.js';
@@ -366,6 +367,15 @@ export class Client {
    */
   async cancel(task: TaskHandle | string, options: CancelOptions = {}): Promise<Cancelled> {
     return cancelTask(this.#scope, task, options);
+  }
+
+  /**
+   * Permanently deletes a finished tree, or all trees with some labels. They never run again. Rejects with NOT_ERASABLE
+   * if one is unfinished. See docs/operations/erasure.md.
+   */
+  async erase(target: EraseTarget, options: EraseOptions = {}): Promise<WorkErasure> {
+    this.#scope.checkOpen();
+    return operations().erase(this, target, options);
   }
 
   /**

@@ -57,6 +57,7 @@ export const CLIENT_EFFECTS: Effects<typeof ARITIES.client> = {
   streamResponse: 'read',
   runOutcome: 'read',
   cancel: WRITE,
+  erase: WRITE,
   skip: WRITE,
   complete: WRITE,
   setPriority: WRITE,

@@ -7,7 +7,7 @@ import type { Client } from './client.js';
 import { outbox, type Scope } from './scope.js';
 import { waitWith } from './wait-options.js';
 
-const operations = () =>
+export const operations = () =>
   require('../../interfaces/operations/sdk.js') as typeof import('../../interfaces/operations/sdk.js');
 
 export const FEATURES = {

@@ -71,6 +71,8 @@ export const saltOf = ({ content = '' }: Link): string | undefined => /^\{"salt"
 
 /** The action of the entries that record the erasure of a tenant, which is their object. */
 export const ERASE_ACTION = 'tenant.erase';
+/** Likewise for the erasure of trees. */
+export const ERASE_WORK_ACTION = 'work.erase';
 const ERASED = /^\{"source":"([0-9a-f]{64})","erased":("[^"]+")\}$/;
 
 export const isErasable = (link: Link): boolean => saltOf(link) !== undefined;
@@ -194,9 +196,9 @@ export class ChainWalk {
     const tenant = erasureOf(link)?.tenant;
     if (tenant !== undefined && !link.isKept && !this.#erasures.has(tenant))
       this.#erasures.set(tenant, { n, id: link.id, why: 'its details were erased, but no entry records that erasure' });
-    if (!link.text.includes(ERASE_ACTION)) return;
+    if (!link.text.includes('.erase')) return;
     const { action, object } = toEntry(link);
-    if (action === ERASE_ACTION) this.#erasures.set(JSON.stringify(object), null);
+    if (action === ERASE_ACTION || action === ERASE_WORK_ACTION) this.#erasures.set(JSON.stringify(object), null);
   }
 
   #problemWith(link: Link, place: Place | undefined, expected: number): string | undefined {

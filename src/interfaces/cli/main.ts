@@ -18,6 +18,7 @@ import { registerCost } from './commands/cost/definition.js';
 import { registerDemo } from './commands/demo/definition.js';
 import { registerDeadLetters } from './commands/dlq/definition.js';
 import { registerDoctor } from './commands/doctor/definition.js';
+import { registerErase } from './commands/erase/definition.js';
 import { registerEvents } from './commands/events/definition.js';
 import { registerHealth } from './commands/health/definition.js';
 import { registerInit } from './commands/init/definition.js';
@@ -100,6 +101,7 @@ const HELP_GROUPS: Readonly<Record<string, readonly ((program: Command) => void)
     registerDoctor,
     registerAudit,
     registerPurge,
+    registerErase,
     registerAccess,
   ],
 };

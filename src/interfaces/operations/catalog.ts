@@ -189,7 +189,7 @@ export const FEATURES: readonly Feature[] = [
   {
     tag: 'records',
     about: 'The journal of changes that people made, the audit of stored tasks, and their deletion.',
-    files: () => [require('./journal.js'), require('./audit.js'), require('./purge.js')],
+    files: () => [require('./journal.js'), require('./audit.js'), require('./purge.js'), require('./erase.js')],
   },
 ];
 

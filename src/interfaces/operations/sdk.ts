@@ -1,19 +1,22 @@
-// client.backlog, client.deadLetters and client.queues. They perform the operations behind the CLI and the HTTP API, and so
-// share their validation and their journal entries.
+// client.backlog, client.deadLetters, client.queues and client.erase(). They perform the operations behind the CLI and
+// the HTTP API, and so share their validation and their journal entries.
 import type { z } from 'zod';
 import type { Page } from '../../base/paging.js';
 import { checkFilter, checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { CallerContext } from '../../core/context/caller-context.js';
+import { requireTrusted } from '../../core/policies/untrusted/operator-actions.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { listOptions, type TaskListOptions } from '../../core/tasks/views/list.js';
 import type { RepairReport } from '../../modules/backlog/contract.js';
 import type { replayed } from '../../modules/dead-letters/contract.js';
 import type { selection } from '../../modules/dead-letters/selection.js';
+import type { WorkErasure } from '../../modules/storage/erasure/contract.js';
 import { cancelTasks, moveTasks, runTasksNow } from './backlog.js';
 import { discardDeadLetters, replayDeadLetters } from './dead-letter-changes.js';
 import { listDeadLetters } from './dead-letters.js';
 import { type BaseCaller, checked, type OperationFor, perform } from './definition.js';
+import { eraseTrees } from './erase.js';
 import { pauseQueue, resumeQueue } from './queues.js';
 
 type CallingClient = BaseCaller['client'] & { readonly callerContext: CallerContext };
@@ -70,6 +73,23 @@ function call<In, Out>(
   more?: Partial<BaseCaller>,
 ): Promise<Out> {
   return perform(operation, { client, actor: client.identity, ...more }, checked(operation, { ...given }, 'The call'));
+}
+
+/** The id of a task, run or workflow at the top of its tree, or the labels of trees. */
+export type EraseTarget = string | { readonly id: string } | { readonly labels: Readonly<Record<string, string>> };
+
+/** The options of an erasure. */
+export interface EraseOptions {
+  /** Reports what would be erased, and changes nothing. */
+  readonly dryRun?: boolean;
+}
+
+export async function erase(client: CallingClient, target: EraseTarget, options: EraseOptions): Promise<WorkErasure> {
+  requireTrusted(client.callerContext.mark, 'erase');
+  checkOptions('erase', options, { dryRun: true });
+  // A task or a run has both an id and labels, and stands only for itself.
+  const { id, labels } = typeof target === 'string' ? { id: target } : Object(target);
+  return call(client, eraseTrees, { ...(id === undefined ? { labels } : { id }), dry_run: options.dryRun });
 }
 
 /** Repairs of all tasks that match a filter, as `client.backlog`. See docs/operations/repairs.md. */

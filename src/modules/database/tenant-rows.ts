@@ -1,7 +1,6 @@
-// Finds a tenant's rows in the application's database, for its export and its erasure.
+// Finds the rows of a tenant or a tree in the application's database, for an export or an erasure.
 
 import type { Tables } from '../../base/postgres/tables.js';
-import { tenantOfRow } from './outbox/contract.js';
 
 const PAGE = 200;
 
@@ -11,16 +10,19 @@ export interface TenantRows {
   remove(): Promise<unknown>;
 }
 
-/** `ownsTask`: a row without a tenant belongs to that of its parent, or of the workflow that it is sent to. */
+interface Owner {
+  task(id: unknown): Promise<boolean>;
+  row(row: unknown, ownsTask: (id: unknown) => Promise<boolean>): Promise<boolean>;
+}
+
 export async function* outboxRowsOf(
   tables: Tables,
-  tenant: string,
-  ownsTask: (id: unknown) => Promise<boolean>,
+  owns: Owner,
   includes: (row: unknown) => boolean,
 ): AsyncGenerator<TenantRows> {
   const table = `${tables.schema}.outbox`;
   const ownIds = new Set<unknown>();
-  const isOwnTask = async (id: unknown): Promise<boolean> => ownIds.has(id) || ownsTask(id);
+  const isOwnTask = async (id: unknown): Promise<boolean> => ownIds.has(id) || owns.task(id);
   for (let after = '0'; ;) {
     const page = await tables.query<{ seq: string; id: string }>(
       `SELECT seq, id, options, origin FROM ${table} WHERE seq > $1 ORDER BY seq LIMIT ${PAGE}`,
@@ -28,7 +30,7 @@ export async function* outboxRowsOf(
     );
     const own: string[] = [];
     for (const row of page) {
-      if (!includes(row) || !(await isRowOf(row, tenant, isOwnTask))) continue;
+      if (!includes(row) || !(await owns.row(row, isOwnTask))) continue;
       own.push(row.seq);
       ownIds.add(row.id);
     }
@@ -43,29 +45,22 @@ export async function* outboxRowsOf(
   }
 }
 
-/** Also for the body of a row's dead letter. */
-export async function isRowOf(
-  row: unknown,
-  tenant: string,
-  ownsTask: (id: unknown) => Promise<boolean>,
-): Promise<boolean> {
-  const stated = tenantOfRow(row);
-  if (stated !== undefined) return stated === tenant;
-  const { options, origin } = Object(row);
-  return ownsTask(options?.workflow ?? origin?.parent);
-}
-
-export async function* transactionsOfTenant(tables: Tables, tenant: string): AsyncGenerator<TenantRows> {
-  const own = `FROM ${tables.schema}.transactions WHERE tenant = $1`;
-  for (let after = ''; ;) {
-    const rows = await tables.query<{ key: string }>(
-      `SELECT key, task, result, created_at ${own} AND key > $2 ORDER BY key LIMIT ${PAGE}`,
-      [tenant, after],
+/** The records of the transactional steps whose `column` has one of these values. */
+export async function* transactionsOf(
+  tables: Tables,
+  column: 'tenant' | 'task',
+  values: readonly string[],
+): AsyncGenerator<TenantRows> {
+  const own = `FROM ${tables.schema}.transactions WHERE ${column} = ANY($1::text[])`;
+  for (let after = ['', '']; ;) {
+    const page = await tables.query<{ tenant: string; key: string }>(
+      `SELECT tenant, key, task, result, created_at ${own} AND (tenant, key) > ($2, $3) ORDER BY tenant, key LIMIT ${PAGE}`,
+      [values, ...after],
     );
-    const keys = rows.map(({ key }) => key);
-    const remove = () => tables.query(`DELETE ${own} AND key = ANY($2::text[])`, [tenant, keys]);
-    if (rows.length > 0) yield { table: 'transactions', rows, remove };
-    if (rows.length < PAGE) return;
-    after = keys.at(-1)!;
+    const keys = page.map(({ key }) => key);
+    const remove = () => tables.query(`DELETE ${own} AND key = ANY($2::text[])`, [values, keys]);
+    if (page.length > 0) yield { table: 'transactions', rows: page.map(({ tenant: _, ...row }) => row), remove };
+    if (page.length < PAGE) return;
+    after = [page.at(-1)!.tenant, keys.at(-1)!];
   }
 }

@@ -87,7 +87,7 @@ it('finds the run of a repository by its label, and shows its repair', async () 
     await eventually(search, ([first]) => tree(first?.spans ?? []).includes('  Upgrade ledger: failed'), {
       withinMs: 60_000,
     });
-    night.process.stdin.write('repair');
+    night.process.stdin!.write('repair');
     const traces = await eventually(search, ([first]) => tree(first?.spans ?? []).length >= EXPECTED.length, {
       withinMs: 60_000,
     });

@@ -1,7 +1,7 @@
 // TaskStore contract tests for observers: outcomes are delivered once to their listeners, and all state can be read.
 import type { RunCursor, TaskCursor } from '../../../src/core/queue/task/lookup.js';
 import { PAGE_BYTES, type PageFilter, type RunFilter } from '../../../src/core/tasks/queries/store.js';
-import { aContext, aRunOf, CANCEL, COMPLETE, DIE, ready, retry, type Stage } from '../../support/task-stage.js';
+import { aContext, aRunOf, CANCEL, DIE, ready, retry, type Stage } from '../../support/task-stage.js';
 
 const RECHECK_MS = 600_000;
 

@@ -1004,6 +1004,8 @@ describe('every operation', () => {
     expect((await call('repairAudit', { body: {} })).body.conserved).toBe(true);
     const forecast = await call('purge', { body: { before: '1h', dry_run: true } });
     expect(forecast.body).toMatchObject({ dry_run: true, deleted: { tasks: 0 } });
+    const erasure = await call('erase', { body: { labels: { customer: 'nobody' }, dry_run: true } });
+    expect(erasure.body).toMatchObject({ dry_run: true, counts: { tasks: 0 } });
   });
 });
 

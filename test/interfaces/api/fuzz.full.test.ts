@@ -98,6 +98,7 @@ const SAMPLES: Readonly<Record<string, object>> = {
   discardDeadLetters: { select: { all: true, text: 'x' }, reason: 'fuzz', limit: 2 },
   editDeadLetter: { patch: [{ op: 'replace', path: '/a', value: 1 }] },
   repairAudit: { run: 'r-1' },
+  erase: { id: 'unknown', dry_run: true },
   purge: { before: '30d', dry_run: true },
   rebuildIndex: {},
 };

@@ -64,4 +64,27 @@ describeWithPostgres('the erasure of a tenant', () => {
     const { problems } = await erase(await app.w.connect('other', { MUSTER_OUTBOX_URL: undefined }), true);
     expect(problems).toMatchObject([{ next: expect.stringContaining('MUSTER_OUTBOX_URL') }]);
   });
+
+  test('of a tree removes its rows, and drops a later row with its id', async () => {
+    const { client } = app.w;
+    const insert = (id: string) => app.sql(`INSERT INTO muster.outbox (id, capability) VALUES ($1, 'post')`, [id]);
+    const isRelayed = (id: string) =>
+      eventually(
+        () => app.sql('SELECT FROM muster.outbox WHERE id = $1', [id]),
+        ({ length }) => length === 0,
+      );
+    await insert('order');
+    await isRelayed('order');
+    await client.cancel('order');
+    await app.sql(`INSERT INTO muster.transactions (tenant, key, task) VALUES ('', 'a', 'order'), ('', 'b', 'other')`);
+    await app.sql(
+      `INSERT INTO muster.outbox (id, capability, origin, retry_at) VALUES ('child', 'post', '{"parent":"order"}', 'infinity')`,
+    );
+    expect(await client.erase('order')).toMatchObject({ status: 'completed', counts: { tasks: 1, database_rows: 2 } });
+    expect(await app.sql(`SELECT task FROM muster.transactions WHERE tenant = ''`)).toEqual([{ task: 'other' }]);
+    await insert('order');
+    await isRelayed('order');
+    expect(await client.task('order')).toBeUndefined();
+    expect((await client.deadLetters.list({ capability: 'post' })).items).toEqual([]);
+  });
 });

@@ -213,6 +213,17 @@ export class ChargeStore {
     );
   }
 
+  /** Removes the labels and the names of steps from the charges of a tree. Their amounts still count. */
+  async anonymize(root: string): Promise<void> {
+    await this.drain(root);
+    await this.#tables.query(
+      `UPDATE ${this.#tables.schema}.charges SET step = NULL, inner_step = NULL, step_group = NULL,
+         labels = CASE WHEN labels ? $2 THEN jsonb_build_object($2, labels -> $2) END
+       WHERE root = $1`,
+      [root, ESTIMATED],
+    );
+  }
+
   /** Deletes the stored limits of a root's budget. */
   async forgetBudget(root: string): Promise<void> {
     await this.#tables.query(`DELETE FROM ${this.#tables.schema}.budgets WHERE root = $1`, [root]);

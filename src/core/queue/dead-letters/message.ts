@@ -37,6 +37,8 @@ export async function deadLetterMalformed(
   source: string,
   error: unknown,
 ): Promise<void> {
+  // A dead letter would store the erased data again.
+  if (errorRecord(error).code === 'WORK_ERASED') return void delivery.ack();
   const { message } = delivery;
   addRefusalSpan(source, message, deps.clock.now(), error);
   if (message.body.length > deps.maxPayload) {

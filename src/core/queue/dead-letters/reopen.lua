@@ -2,10 +2,11 @@
 
 -- @include core/queue/task/common
 -- @include core/queue/graph/cancellation/cancel-gate
+-- @lazy core/queue/timers/tombstones
 
--- An expired run is deleted incrementally, so data that the task needs may be gone.
+-- Expired and erased work is deleted incrementally, so data that the task needs may be gone.
 local function is_half_deleted(id, task)
-  return task.in_run and redis.call('HGET', KEY.run((split(id))), RUN.half_deleted)
+  return task.in_run and redis.call('HGET', KEY.run((split(id))), RUN.half_deleted) or lazy.tombstones.is_erased(id)
 end
 
 -- The conditions that a replay, a skip and a completion share. -> the reply if the dead task cannot be reopened | nil

@@ -136,9 +136,11 @@ end
 -- Takes the id of a new task. -> nil | the answer for a submission that does not become a task
 local function take_id(submission, watermark)
   local id, options = submission.id, submission.options
-  -- Only a client-chosen id can collide with a run of several tasks, and such a task has a digest.
-  local is_run = submission.task.digest and redis.call('EXISTS', KEY.run(id)) == 1
-  if is_run then return lazy.compare_with_stored(submission) end
+  -- Only a task with a digest can have the id of a run or of erased work. One command usually rules out both.
+  if submission.task.digest and redis.call('EXISTS', KEY.run(id), KEY.erased) > 0 then
+    if lazy.tombstones.is_erased(id) then return { 'erased' } end
+    if redis.call('EXISTS', KEY.run(id)) == 1 then return lazy.compare_with_stored(submission) end
+  end
   local is_screened = options.message and (options.after or has_tombstones(submission))
   local screened = is_screened and lazy.screen(submission)
   if screened then return screened end
@@ -239,6 +241,7 @@ end
 --   {"deduplicated", id of the task that holds the unique key}
 --   {"merged", id of that task}: the same submission was merged earlier
 --   {"ended"}: the message belongs to a task that has ended and was deleted
+--   {"erased"}: work with this id was erased
 --   {"early"}: an earlier task must be stored first
 --   {"order_full"}: its order key has too many unfinished tasks
 --   {"full", used bytes, maxmemory}: Redis has reached `watermark`; see watermark.lua

@@ -34,7 +34,7 @@ export function submitAnswer(reply: Reply, task: NewTask, context: SubmitContext
       return { outcome: reply[0], traceparent: reply[1] };
     const [outcome, id] = reply as
       | ['deduplicated' | 'merged', string]
-      | ['duplicate' | 'conflict' | 'ended' | 'early' | 'order_full' | 'too_many', undefined];
+      | ['duplicate' | 'conflict' | 'ended' | 'erased' | 'early' | 'order_full' | 'too_many', undefined];
     if (outcome === 'merged') return { outcome: 'deduplicated', id, isRepeat: true };
     return outcome === 'deduplicated' ? { outcome, id } : { outcome };
   }

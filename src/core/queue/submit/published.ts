@@ -119,6 +119,7 @@ export class PublishedSubmission implements Submission<SubmitAnswer, Adoption> {
     const record = records[0]!;
     const { budget, on_budget_spent } = this.#published.task;
     await writer.save(record, origin, { digest: FROM_MESSAGE, budget, on_budget_spent }, answer.outcome);
+    if (answer.outcome === 'erased' && this.#published.kind !== 'replayed') return { outcome: 'ended' };
     if (isRejection(answer)) throw await writer.errorOf(answer, origin, record, entrance);
     switch (answer.outcome) {
       case 'accepted':

@@ -126,7 +126,7 @@ export function redisNewTasks(
           return { outcome, task, dependency };
         }
         default:
-          return { outcome: outcome as 'duplicate' | 'conflict' | 'busy' | 'early' | 'no_run' };
+          return { outcome: outcome as 'duplicate' | 'conflict' | 'busy' | 'early' | 'erased' | 'no_run' };
       }
     },
 

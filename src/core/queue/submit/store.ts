@@ -128,6 +128,11 @@ export interface AboveWatermark {
   readonly memory: MemoryUse;
 }
 
+/** Nothing was stored, because work with this id was erased. */
+interface Erased {
+  readonly outcome: 'erased';
+}
+
 export type SubmitAnswer =
   | { readonly outcome: 'accepted'; readonly ready?: ReadyTask }
   /** The same task is already stored under this id. `traceparent`: its trace, if it has the same fingerprint. */
@@ -136,6 +141,7 @@ export type SubmitAnswer =
   | { readonly outcome: 'conflict' }
   /** Nothing was stored, because the task of this message has ended and was deleted. */
   | { readonly outcome: 'ended' }
+  | Erased
   /** Nothing was stored, because it is not this task's turn. */
   | { readonly outcome: 'early' }
   /** Nothing was stored, because the root would exceed `maxDescendants`. */
@@ -180,6 +186,7 @@ export interface NewRun extends RunTerms {
 }
 
 export type SubmitRunAnswer =
+  | Erased
   | InCancelledTree
   /** `more`: only with `leaveRest`; call release() until nothing is left. */
   | { readonly outcome: 'accepted'; readonly ready: readonly ReadyTask[]; readonly more?: boolean }

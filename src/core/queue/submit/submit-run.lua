@@ -36,6 +36,7 @@
 --   {"deduplicated", id of the run that holds the unique key}
 --   {"early"}: nothing speaks against the run, but it is not stored yet
 --   {"conflict"}: a different task or run has this id
+--   {"erased"}: work with this id was erased
 --   {"busy"}: another client is submitting the run, or it is being deleted
 --   {"tree_cancelled", top}: the task that submits it is in a cancelled tree
 --   {"full", used bytes, maxmemory}: Redis has reached the watermark
@@ -51,6 +52,7 @@
 -- @include core/queue/task/run-indexes
 -- @include core/ports/archive/marks
 -- @lazy merges
+-- @lazy core/queue/timers/tombstones
 -- @lazy replace
 -- @lazy core/queue/waits/suspended
 -- @lazy core/queue/task/untrusted/untrusted
@@ -65,6 +67,7 @@ local run, mode, last, total, digest, owner, labels, assigns, indexes, same_tena
   unpack(ARGV, 4, 16)
 local subjects, terms_json, shared = unpack(ARGV, 17, 19)
 local terms = terms_json == '' and {} or cjson.decode(terms_json)
+if mode ~= 'more' and lazy.tombstones.is_erased(run) then return { 'erased' } end
 local archived = archived_among(run, indexes)
 if archived then return { 'archived', archived } end
 local FIRST_RECORD = 20 + shared

@@ -13,7 +13,7 @@ import { cancelledText } from '../graph/cancellation/rules.js';
 import type { TreeCanceller } from '../graph/cancellation/sweep.js';
 import { refusalError } from '../policy.js';
 import type { SubmittedWith } from '../task/backup.js';
-import { OrderKeyFull, TooManyDescendants, TreeCancelled } from '../task/errors.js';
+import { OrderKeyFull, TooManyDescendants, TreeCancelled, WorkErased } from '../task/errors.js';
 import { pathOf } from '../task/lineage.js';
 import type { Origin } from '../task/origin.js';
 import { FROM_MESSAGE } from '../task/rules/from-message.js';
@@ -24,7 +24,7 @@ import { findOwner } from './tenant-keys.js';
 import { isForeign, nameTaken, type Owned, ownedBy, requireOwn } from './tenant-names.js';
 import type { Entrance } from './watermark.js';
 
-const REJECTIONS = ['refused', 'full', 'order_full', 'too_many', 'tree_cancelled'] as const;
+const REJECTIONS = ['refused', 'full', 'order_full', 'too_many', 'tree_cancelled', 'erased'] as const;
 
 /** An answer of the store that fails every kind of submission. */
 export type Rejection = Extract<SubmitAnswer | SubmitRunAnswer, { outcome: (typeof REJECTIONS)[number] }>;
@@ -209,6 +209,8 @@ export class TaskWriter {
         return entrance?.refusal ?? storeFull(answer.memory);
       case 'order_full':
         return OrderKeyFull('key' in answer ? answer.key : task.orderKey!, MAX_PER_ORDER_KEY);
+      case 'erased':
+        return WorkErased(task.id);
       case 'too_many':
         return TooManyDescendants(root, this.deps.limits.maxDescendants);
       case 'tree_cancelled':

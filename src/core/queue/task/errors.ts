@@ -101,6 +101,11 @@ export const TaskNotFound = defineError(
   (id: string) =>
     `No task or run '${id}' is stored. Run 'muster task why ${id}' for the cause, or 'muster task list' to see the stored tasks, with --source-id to find a message's id or a key.`,
 );
+export const WorkErased = defineError(
+  'WORK_ERASED',
+  { status: 410, retryable: false },
+  (id: string) => `'${id}' was erased, and never runs again. For new work, use another id or idempotency key.`,
+);
 export const TreeCancelled = defineError(
   'TREE_CANCELLED',
   { status: 409, retryable: false, exit: 'failed' },

@@ -106,6 +106,7 @@ export const taskKeys = {
     (place: string) => `waiters:#tombstones:${place}`,
     'zset per capability, and #copies for the ingest queue; digest of the id of a deleted task -> ms from which an empty queue proves that it has no message; until then',
   ),
+  erased: key('waiters:#erased', 'set; digests of the ids of erased runs and standalone tasks; permanent'),
   drained: key(
     'waiters:#drained',
     'hash; capability or #copies -> ms when its queues were last empty, or 0; while it has tombstones, and for one retention period',

@@ -61,6 +61,13 @@ function tombstones.add(id)
   if task.fingerprint then add(COPIES, id, now) end
 end
 
+-- Unlike a tombstone, the mark of an erasure is permanent, and bars the id from every entrance.
+function tombstones.is_erased(id)
+  local function is_marked_erased(name) return redis.call('SISMEMBER', KEY.erased, entry_of(name)) == 1 end
+  local run = string.match(id, '^([^.]+)%.')
+  return is_marked_erased(id) or run and is_marked_erased(run)
+end
+
 function tombstones.has(id, place) return redis.call('ZSCORE', KEY.tombstones(place), entry_of(id)) end
 
 -- Whether a message belongs to a task that has ended and left Redis. `options`: see submission-codec.lua.

@@ -36,7 +36,6 @@ import {
   searchedError,
   searchedStrings,
   sharedTenant,
-  toDependency,
   toHandoffs,
   toOverdue,
   toPastAttempt,

@@ -1,12 +1,10 @@
 #!lua flags=allow-oom
--- Deletes the mismatches of a tenant's workflows of one type.
+-- Deletes the mismatches of a workflow.
 --
--- ARGV[3..]: type, tenant
+-- ARGV[3..]: type, id
 
 -- @include common
 
-local type, tenant = unpack(ARGV, 3, 4)
-for _, id in ipairs(redis.call('ZRANGE', KEY.mismatchedWorkflows(type), 0, -1)) do
-  if redis.call('HGET', KEY.mismatchDetails(type), 'tenant ' .. id) == tenant then forget(type, id) end
-end
+local type, id = unpack(ARGV, 3, 4)
+forget(type, id)
 if redis.call('EXISTS', KEY.mismatchedWorkflows(type)) == 0 then redis.call('ZREM', KEY.mismatchedTypes, type) end

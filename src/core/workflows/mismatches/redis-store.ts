@@ -63,9 +63,13 @@ export class MismatchStore {
     return JSON.parse((await withStoreErrors(() => this.#redis.get(this.#keys.missingVersions), 'mismatches')) ?? '[]');
   }
 
-  /** Deletes the mismatches of a tenant's workflows. */
-  async erase(tenant: string): Promise<void> {
-    const types = await withStoreErrors(() => this.#redis.zrange(this.#keys.mismatchedTypes, 0, '-1'), 'mismatches');
-    for (const type of types) await this.#run('erase', [type, tenant]);
+  /** Deletes the mismatches of the workflows that `owns` accepts. */
+  async erase(owns: (id: string, tenant: string | undefined) => Promise<boolean>): Promise<void> {
+    const members = (key: string) => withStoreErrors(() => this.#redis.zrange(key, 0, '-1'), 'mismatches');
+    for (const type of await members(this.#keys.mismatchedTypes)) {
+      const details = await withStoreErrors(() => this.#redis.hgetall(this.#keys.mismatchDetails(type)), 'mismatches');
+      for (const id of await members(this.#keys.mismatchedWorkflows(type)))
+        if (await owns(id, details[`tenant ${id}`])) await this.#run('erase', [type, id]);
+    }
   }
 }

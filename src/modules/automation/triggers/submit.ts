@@ -29,6 +29,8 @@ export async function submitOnce(
   try {
     return await submitTask(instance, spec, { ...origin, caller: callerOf(trigger) }, { idempotencyKey: key });
   } catch (error) {
+    if (error instanceof MusterError && error.code === 'WORK_ERASED')
+      return { id: idOfKey(trigger, key), deduplicated: false };
     // An earlier try stored the task but no receipt, and the trigger has changed since.
     if (!(error instanceof MusterError) || error.code !== 'IDEMPOTENCY_CONFLICT') throw error;
     const id = String(error.details?.id ?? idOfKey(trigger, key));

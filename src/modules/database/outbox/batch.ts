@@ -83,6 +83,7 @@ export class Batch {
       return DELETE;
     } catch (error) {
       const code = propertyOf(error, 'code');
+      if (code === 'WORK_ERASED') return DELETE;
       if (!isWorthRetrying(error) && !REFUSALS.includes(code) && code !== 'CLOSED') return this.#reject(claimed, error);
       const cap = claimed.caps.find((name) => name === propertyOf(propertyOf(error, 'details'), 'cap'));
       if (cap !== undefined) return this.#waitAt(cap, row);

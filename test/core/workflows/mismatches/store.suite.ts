@@ -67,9 +67,9 @@ export function testMismatchStore(make: () => Promise<MismatchWorld>): void {
     world.pass(1);
     await add('b', { tenant: 'acme' });
     await add('c', { tenant: 'acme', type: 'refund' });
-    await store.erase('acme');
+    await store.erase(async (_, tenant) => tenant === 'acme');
     expect(await store.recent()).toMatchObject([{ type: 'order', count: 1, example: 'a' }]);
-    await store.erase('beta');
+    await store.erase(async (_, tenant) => tenant === 'beta');
     expect([await store.recent(), (await world.stored?.()) ?? []]).toEqual([[], []]);
   });
 

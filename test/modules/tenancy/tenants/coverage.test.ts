@@ -28,7 +28,7 @@ const REDIS = {
     'lockChecks lockEnds lockTasks unlocked expiring backlogGroups backlogGroup backlogStarts',
   ),
   onlyIdsDigestsAndCounts: words(
-    'orderCounter stopping pickList drained oldTombstones outOfTurn tombstones probes seats chosen leftovers lent redriven discarded successes expertise appendedDecision charge',
+    'orderCounter stopping pickList drained oldTombstones outOfTurn tombstones erased probes seats chosen leftovers lent redriven discarded successes expertise appendedDecision charge',
     'feedNumbers feedMissing feedSources feedSeen streamToken answerExpiries answerSizes guestTasks guestDay throughput',
     'autonomy routing triggerActivity triggerReceipt triggerRate triggerReports retiredTriggers notified outputPosition',
     'returnAddress archiveDue erasure streamCopier stoppedTenants tenantKeys endLog',

@@ -3,7 +3,7 @@ import { closeSync, writeFileSync } from 'node:fs';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { validate } from '../../../../base/validation/validate.js';
 import { tenantName } from '../../../../core/ports/tenants/contract.js';
-import type { Counts, Erasure, Problem } from '../../../../modules/tenancy/tenants/data/contract.js';
+import type { Erasure, Problem } from '../../../../modules/tenancy/tenants/data/contract.js';
 import { startErasure } from '../../../../modules/tenancy/tenants/data/erase.js';
 import { exportTenant } from '../../../../modules/tenancy/tenants/data/export.js';
 import { ask } from '../../input/ask.js';
@@ -14,11 +14,11 @@ import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient } from '../../runtime/connections.js';
 
-const foundIn = (counts: Counts) =>
-  Object.entries(counts).flatMap(([kind, count]): [string, string][] =>
+export const foundIn = (counts: Readonly<Record<string, number | undefined>>) =>
+  Object.entries(counts).flatMap(([kind, count = 0]): [string, string][] =>
     count === 0 ? [] : [[kind.replace('_', ' '), digits(count)]],
   );
-const problemLines = (problems: readonly Problem[]): string[] =>
+export const problemLines = (problems: readonly Problem[]): string[] =>
   problems.map(({ what, next }) => `${paint.red('incomplete')}: ${what.replace(/\.$/, '')}. Next: ${next}`);
 
 export async function tenantExport(output: Output, [name]: readonly unknown[], options: Options): Promise<number> {

@@ -5,36 +5,38 @@ import { isStoreOutage } from '../../../../base/errors/store-outage.js';
 import type { Tables } from '../../../../base/postgres/tables.js';
 import { hasUndoKey } from '../../../../core/queue/task/rules/of-workflow.js';
 import { describeFailure, openDatabase } from '../../../database/tables.js';
-import { outboxRowsOf, type TenantRows, transactionsOfTenant } from '../../../database/tenant-rows.js';
-import type { Visit } from './visit.js';
+import { outboxRowsOf, type TenantRows, transactionsOf } from '../../../database/tenant-rows.js';
+import type { TenantVisit, Visit } from './visit.js';
 
 /** Call before the tenant's tasks are cancelled, since these rows and events would start new ones. */
-export async function visitUndelivered(visit: Visit): Promise<void> {
-  const { instance, tenant, owns, purpose, problem } = visit;
-  const { relays, subscriptions, schedules } = instance.ports;
-  if (instance.config.MUSTER_OUTBOX_URL === undefined && (await relays.list()).length > 0)
+export async function visitUndelivered(visit: TenantVisit): Promise<void> {
+  const { instance, tenant, purpose } = visit;
+  const { subscriptions, schedules } = instance.ports;
+  await visitOutbox(visit, (row) => purpose !== 'erase' || !isOfCompensation(row));
+  // Reading the queues instead would miss the events that subscribers hold, and disturb the order of the others.
+  if (purpose === 'erase') await subscriptions.markErased(tenant, await schedules.now());
+}
+
+export async function visitOutbox(visit: Visit, includes: (row: unknown) => boolean): Promise<void> {
+  const { instance, owns, problem } = visit;
+  if (instance.config.MUSTER_OUTBOX_URL === undefined && (await instance.ports.relays.list()).length > 0)
     problem({
       what: "This installation has tables in the application's database, which this process cannot reach",
       next: 'Set MUSTER_OUTBOX_URL, and repeat this',
     });
-  const includes = (row: unknown): boolean => purpose !== 'erase' || !isOfCompensation(row);
-  await visitRows(visit, (tables) => outboxRowsOf(tables, tenant, (id) => owns.task(id), includes));
-  // Reading the queues instead would miss the events that subscribers hold, and disturb the order of the others.
-  if (purpose === 'erase') await subscriptions.markErased(tenant, await schedules.now());
+  await visitRows(visit, (tables) => outboxRowsOf(tables, owns, includes));
 }
 
 const isOfCompensation = (row: unknown): boolean => hasUndoKey(String(Object(row).origin?.parent));
 
 /** What a compensation has submitted, such as a refund, must run. Resolves to whether none of it waits for the relay. */
 export async function hasRelayedCompensations(visit: Visit): Promise<boolean> {
-  const { tenant, owns, problem } = visit;
+  const { owns, problem } = visit;
   let waiting = 0;
   const found: Visit['found'] = async (_, { count }) => {
     waiting += count;
   };
-  await visitRows({ ...visit, found }, (tables) =>
-    outboxRowsOf(tables, tenant, (id) => owns.task(id), isOfCompensation),
-  );
+  await visitRows({ ...visit, found }, (tables) => outboxRowsOf(tables, owns, isOfCompensation));
   if (waiting > 0)
     problem({
       what: "Tasks that the tenant's compensations have submitted wait in the outbox",
@@ -43,9 +45,9 @@ export async function hasRelayedCompensations(visit: Visit): Promise<boolean> {
   return waiting === 0;
 }
 
-/** Call once no task of the tenant can run again, since its steps would write again without their keys. */
-export const visitTransactions = (visit: Visit): Promise<void> =>
-  visitRows(visit, (tables) => transactionsOfTenant(tables, visit.tenant));
+/** Call once none of the tasks can run again, since its steps would write again without their keys. */
+export const visitTransactions = (visit: Visit, by: 'tenant' | 'task', values: readonly string[]): Promise<void> =>
+  visitRows(visit, (tables) => transactionsOf(tables, by, values));
 
 async function visitRows(
   { instance: { config }, found }: Visit,

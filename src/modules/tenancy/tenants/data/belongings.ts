@@ -9,7 +9,7 @@ import { BlobNotOwned } from '../../../../core/data/blobs/errors.js';
 import { givenName, tenantPrefix } from '../../../../integrations/langgraph/graphs/names.js';
 import type { CheckpointName, GraphStore, StoredCheckpoint } from '../../../../integrations/langgraph/graphs/store.js';
 import type { TenantHost } from '../ports.js';
-import type { Visit } from './visit.js';
+import type { TenantVisit, Visit } from './visit.js';
 
 const PAGE = 200;
 
@@ -40,7 +40,7 @@ async function* checkpointsOf(graphs: GraphStore, thread: string): AsyncGenerato
 }
 
 /** Visits the threads of graphs that the tenant's programs have named. */
-export async function visitGraphThreads({ instance, tenant, found }: Visit): Promise<void> {
+export async function visitGraphThreads({ instance, tenant, found }: TenantVisit): Promise<void> {
   const { graphs } = instance.ports;
   const threads = new Set<string>();
   for await (const page of graphs.startingWith(tenantPrefix(tenant))) for (const thread of page) threads.add(thread);
@@ -65,7 +65,7 @@ export async function visitGraphThreads({ instance, tenant, found }: Visit): Pro
 }
 
 /** Visits the workflows without a task that the tenant's work has created. */
-export async function visitPlainWorkflows({ instance, tenant, found }: Visit): Promise<void> {
+export async function visitPlainWorkflows({ instance, tenant, found }: TenantVisit): Promise<void> {
   const { workflows } = instance.ports;
   for (
     let page = await workflows.list({ limit: PAGE });

@@ -2,11 +2,11 @@
 import type { Conversation } from '../../../../integrations/chat/conversations/contract.js';
 import { turnPages } from '../../../../integrations/chat/conversations/records.js';
 import type { ConversationStore } from '../../../../integrations/chat/conversations/store.js';
-import type { Visit } from './visit.js';
+import type { TenantVisit } from './visit.js';
 
 const PAGE = 500;
 
-export async function visitChats({ instance, tenant, found }: Visit): Promise<void> {
+export async function visitChats({ instance, tenant, found }: TenantVisit): Promise<void> {
   const { conversations } = instance.ports;
   for (const id of await idsOf(conversations, tenant))
     await found('conversations', {

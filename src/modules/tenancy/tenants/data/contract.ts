@@ -4,7 +4,7 @@ import { gives } from '../../../../base/validation/named-schemas.js';
 
 const count = (description: string) => z.int().meta({ description });
 
-const counts = z.strictObject({
+export const counts = z.strictObject({
   api_keys: count('API keys that are restricted to this tenant alone. They are revoked.'),
   schedules: count('Schedules that submit its tasks.'),
   triggers: count('Triggers whose task names this tenant literally.'),
@@ -38,7 +38,7 @@ export type Kind = keyof Counts;
 
 export const noCounts = (): Counts => Object.fromEntries(Object.keys(counts.shape).map((kind) => [kind, 0])) as Counts;
 
-const problem = z.strictObject({
+export const problem = z.strictObject({
   what: z.string().meta({ description: 'What could not be reached, and why.' }),
   next: z.string().meta({ description: 'What to do about it.' }),
 });

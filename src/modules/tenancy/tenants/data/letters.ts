@@ -9,9 +9,7 @@ import type { DeadLetter } from '../../../../core/queue/dead-letters/contract.js
 import { keyOf } from '../../../../core/queue/dead-letters/store.js';
 import { workflowOfReceipt } from '../../../../core/workflows/histories/receipts.js';
 import { submissionOf } from '../../../../core/workflows/histories/recovery.js';
-import { isRowOf } from '../../../database/tenant-rows.js';
 import { indexSyncOf } from '../../../dead-letters/dead-letters.js';
-import { parametersOf } from '../../../dead-letters/large-input.js';
 import { nameOf } from '../../../dead-letters/scan-queue.js';
 import { type QueuedLetter, walkQueue } from '../../../dead-letters/walk.js';
 import { deleteHistory, historyLines, refsIn, visitBlobs, withBlobs } from './belongings.js';
@@ -27,15 +25,9 @@ export async function visitLetters(visit: Visit): Promise<void> {
   for (const capability of capabilities) queues.add(deadLetterQueue(instance.config.MUSTER_PREFIX, capability));
   // A queue may have copies of a dead letter, and a disturbed walk starts again.
   const seen = new Set<string>();
-  const isOwn = async ({ letter, message }: QueuedLetter): Promise<boolean> =>
-    letter.source === 'outbox'
-      ? isRowOf(parametersOf(message.body), visit.tenant, (id) => owns.task(id))
-      : letter.published_as?.tenant === visit.tenant ||
-        (await owns.message(fieldsOfBody(message))) ||
-        owns.task(letter.task ?? letter.message_id);
   for (const queue of queues) {
     const { isWhole } = await walkQueue(instance.ports, queue, async (some) => {
-      const own = await selected(some, isOwn);
+      const own = await selected(some, (queued) => owns.letter(queued));
       for (const queued of own) {
         if (!seen.has(nameOf(queued.letter))) await visitLetter(visit, queued);
         seen.add(nameOf(queued.letter));
@@ -80,7 +72,7 @@ async function visitLetter(visit: Visit, { letter, message }: QueuedLetter): Pro
 
 /** Histories whose task Redis has lost or deleted. Only PostgreSQL knows their tenant, from the submission. */
 export async function visitHistories(visit: Visit): Promise<void> {
-  const { instance, owns, found, tenant } = visit;
+  const { instance, owns, found } = visit;
   const { workflows, tasks } = instance.ports;
   for await (const page of workflows.scan()) {
     const all = page.map(({ workflow }) => workflow);
@@ -89,7 +81,8 @@ export async function visitHistories(visit: Visit): Promise<void> {
     const saved = all.flatMap(({ id, hasTask, isSaved }) => (hasTask && isSaved ? [id] : []));
     for (const id of saved.length === 0 ? [] : await tasks.missing(saved)) {
       const body: Fields = JSON.parse((await submissionOf(instance, id))?.body ?? '{}');
-      if (body.tenant === tenant) await visitRemains(visit, id, [body], true, [{ kind: 'submission', task: id, body }]);
+      if (await owns.message({ id, ...body }))
+        await visitRemains(visit, id, [body], true, [{ kind: 'submission', task: id, body }]);
     }
   }
 }

@@ -87,7 +87,7 @@ async function reportUnprocessed({ instance: { ports, config }, problem }: Visit
   const { messages = 0 } = (await ports.bus.inspect(queue)) ?? {};
   if (messages > 0)
     problem({
-      what: `${messages} messages in ${queue} wait for a manager, and may belong to the tenant`,
+      what: `${messages} messages in ${queue} wait for a manager, and may belong to this work`,
       next: 'Start a manager, and repeat this',
     });
 }
@@ -112,9 +112,9 @@ async function siftQueue(
     const { message } = delivery;
     const all = unpack(message) ?? [message];
     const others = await selected(all, async (one) => {
-      const body = fieldsOfBody(one);
+      const body = { id: one.messageId, ...fieldsOfBody(one) };
       const isOwn = await owns.message(body);
-      if (isOwn) onFound({ id: one.messageId, ...body });
+      if (isOwn) onFound(body);
       return !isOwn;
     });
     const keepOnly = async (rest: readonly IncomingMessage[]): Promise<void> => {

@@ -10,7 +10,7 @@ import { tenantOf } from '../../../../core/policies/breakers/contract.js';
 import { NOTIFY_CAPABILITY } from '../../../../core/ports/reserved-names.js';
 import type { TenantHost } from '../ports.js';
 import type { Conversation, Fields } from './store.js';
-import { selected, type Visit } from './visit.js';
+import { selected, type TenantVisit, type Visit } from './visit.js';
 
 const PAGE = 500;
 const COLLECT_MS = 60_000;
@@ -67,7 +67,7 @@ async function collectEvents({ ports, emitter, config }: TenantHost): Promise<vo
   }
 }
 
-export async function visitDecisions({ instance, tenant, owns, data, found }: Visit): Promise<void> {
+export async function visitDecisions({ instance, owns, data, found }: Visit): Promise<void> {
   const { journal } = instance.ports;
   await journal.drain();
   let count = 0;
@@ -79,7 +79,7 @@ export async function visitDecisions({ instance, tenant, owns, data, found }: Vi
     await found('decisions', { count: 0, lines: () => own.map((entry) => ({ kind: 'decision', entry })) });
   }
   // Also if none was found: an interrupted erasure may have reached only the copy that was read.
-  await found('decisions', { count, erase: () => data[0].eraseDecisions(tenant, (entry) => owns.decision(entry)) });
+  await found('decisions', { count, erase: () => data[0].eraseDecisions(owns.name, (entry) => owns.decision(entry)) });
 }
 
 export async function visitConversations({ instance, owns, data: [store], found }: Visit): Promise<void> {
@@ -120,8 +120,8 @@ async function* numbered<Item>(read: (after: number) => Promise<readonly Item[] 
   }
 }
 
-export async function visitCosts({ instance: { ports }, tenant, data, found }: Visit): Promise<void> {
-  for (const store of data) for await (const some of store.costs(tenant)) await found('costs', some);
+export async function visitCosts({ instance: { ports }, tenant, data, found }: TenantVisit): Promise<void> {
+  for (const store of data) for await (const some of store.costs(['tenant', tenant])) await found('costs', some);
   const { charges } = ports;
   if (charges === undefined) return;
   await charges.drain();
@@ -133,7 +133,7 @@ export async function visitCosts({ instance: { ports }, tenant, data, found }: V
     });
 }
 
-export async function visitBreakers({ instance: { ports }, tenant, actor, data, found }: Visit): Promise<void> {
+export async function visitBreakers({ instance: { ports }, tenant, actor, data, found }: TenantVisit): Promise<void> {
   for (const { name, state } of await ports.breakers.list()) {
     if (tenantOf(name)?.tenant !== tenant) continue;
     const erase = async (): Promise<void> => {

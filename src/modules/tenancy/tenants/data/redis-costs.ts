@@ -1,23 +1,23 @@
-// Finds a tenant's share of the sums that costs/record-cost.lua keeps. Each row names its tenant.
+// Finds the share of a tenant or a label in the sums that costs/record-cost.lua keeps.
 import type { Command } from '../../../../base/redis/commands.js';
 import { ROW_ID_LENGTH, rowsOfTask, toRow } from '../../../../core/policies/costs/redis-store.js';
 import { type Dimension, SPLIT_BUCKETS } from '../../../../core/policies/costs/rules.js';
 import { bucketOf, sha1 } from '../../../../core/policies/costs/splits.js';
 import type { Keyspace } from './redis-keyspace.js';
-import type { Found } from './store.js';
+import type { Found, Owner } from './store.js';
 
-const names = (dimensions: readonly Dimension[], tenant: string): boolean =>
-  dimensions.some(([name, value]) => name === 'tenant' && value === tenant);
+const names = (dimensions: readonly Dimension[], owner: Owner): boolean =>
+  dimensions.some(([name, value]) => name === owner[0] && value === owner[1]);
 
-export async function* costsIn(space: Keyspace, tenant: string): AsyncGenerator<Found> {
+export async function* costsIn(space: Keyspace, owner: Owner): AsyncGenerator<Found> {
   const { keys } = space;
   const [day, [tree]] = [keys.dayCosts(''), keys.taskCosts('*').split('*') as [string]];
   for await (const found of space.names(`${keys.prefix}:budget:*`))
     for (const key of found) {
-      if (key.startsWith(day)) yield* ofDay(space, key.slice(day.length), tenant);
+      if (key.startsWith(day)) yield* ofDay(space, key.slice(day.length), owner);
       if (key.startsWith(tree))
         yield* treeCosts(space, key.slice(tree.length, -1), (field, json) =>
-          rowsOfTask(field, json).some(({ dimensions }) => names(dimensions, tenant)),
+          rowsOfTask(field, json).some(({ dimensions }) => names(dimensions, owner)),
         );
     }
 }
@@ -42,12 +42,12 @@ export async function* treeCosts(
   }
 }
 
-async function* ofDay(space: Keyspace, day: string, tenant: string): AsyncGenerator<Found> {
+async function* ofDay(space: Keyspace, day: string, owner: Owner): AsyncGenerator<Found> {
   const { keys } = space;
   for await (const page of space.fields(keys.dayCosts(day))) {
     const rows = page.flatMap(([name, sums]) => {
       const row = toRow(day, name, JSON.parse(sums));
-      return names(row.dimensions, tenant) ? [{ name, row }] : [];
+      return names(row.dimensions, owner) ? [{ name, row }] : [];
     });
     if (rows.length === 0) continue;
     const erase = async (): Promise<void> => {
@@ -60,10 +60,11 @@ async function* ofDay(space: Keyspace, day: string, tenant: string): AsyncGenera
     };
     yield { count: rows.length, lines: () => rows.map(({ row }) => ({ kind: 'cost', ...row })), erase };
   }
-  // On a crowded day, rows may omit the tenant. Its usage is then summed under its name.
-  const bucket = keys.daySplitBucket(day, bucketOf(tenant), 'tenant');
-  if ((await space.read<number>('HEXISTS', bucket, tenant)) === 1)
-    yield { count: 1, erase: () => space.write([['HDEL', bucket, tenant]]) };
+  // On a crowded day, rows may omit the owner. Its usage is then summed under its name.
+  const [dimension, value] = owner;
+  const bucket = keys.daySplitBucket(day, bucketOf(value), dimension);
+  if ((await space.read<number>('HEXISTS', bucket, value)) === 1)
+    yield { count: 1, erase: () => space.write([['HDEL', bucket, value]]) };
 }
 
 /** Deletes the values that these rows omit. */

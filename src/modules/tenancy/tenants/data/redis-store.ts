@@ -9,6 +9,7 @@ import { type Argument, loadScript, type Script } from '../../../../base/redis/s
 import { systemClock } from '../../../../base/time/clock.js';
 import { type Chain, erasedContent, isErasable, toEntry } from '../../../../core/journal/chain.js';
 import type { JournalEntry } from '../../../../core/journal/store.js';
+import { sha1 } from '../../../../core/policies/costs/splits.js';
 import { RUN } from '../../../../core/policies/keys.js';
 import type { RetentionStore } from '../../../../core/ports/retention/store.js';
 import { CATEGORIES } from '../../../collaboration/sessions/contract.js';
@@ -22,7 +23,7 @@ import type { Erasure } from './contract.js';
 import { costsIn, treeCosts } from './redis-costs.js';
 import { Keyspace, PAGE } from './redis-keyspace.js';
 import { rewriteStream } from './rewrite-stream.js';
-import type { Conversation, Fields, Found, PartitionData } from './store.js';
+import type { Conversation, Fields, Found, Owner, PartitionData } from './store.js';
 import { selected } from './visit.js';
 
 const ERASE = loadScript('core/tasks/recovery', 'erase');
@@ -46,13 +47,13 @@ export class TenantData implements PartitionData {
     this.#options = options;
   }
 
-  costs(tenant: string): AsyncIterable<Found> {
-    return costsIn(this.#space, tenant);
+  costs(owner: Owner): AsyncIterable<Found> {
+    return costsIn(this.#space, owner);
   }
 
   async *references(owns: (id: string) => Promise<boolean>): AsyncGenerator<Found> {
     const space = this.#space;
-    const { uniques, windows, merges, mergeChecks, endings } = space.keys;
+    const { uniques, windows, merges, mergeChecks, endings, replies, failedReplies } = space.keys;
     for (const [hash, index] of [
       [uniques, windows],
       [merges, mergeChecks],
@@ -66,6 +67,14 @@ export class TenantData implements PartitionData {
         ]);
         yield { count: own.length, erase: () => space.write(commands) };
       }
+    for await (const page of scanMembers(space.redis, replies)) {
+      const owed = await selected(page, (entry) => owns(entry.split(' ', 1)[0]!));
+      const commands = owed.flatMap((entry): Command[] => [
+        ['HDEL', failedReplies, entry],
+        ['ZREM', replies, entry],
+      ]);
+      yield { count: 0, erase: () => space.write(commands) };
+    }
     const own: string[] = [];
     for (const page of inBatches(await space.read<string[]>('LRANGE', endings, 0, -1), PAGE)) {
       const isOwn = await Promise.all(page.map((json) => owns(JSON.parse(json).run)));
@@ -87,6 +96,17 @@ export class TenantData implements PartitionData {
       for (const reader of (await Promise.all(reads)).flat()) readers.add(reader);
     }
     return [...readers];
+  }
+
+  referrers(root: string): Promise<string[]> {
+    return this.#space.read('ZRANGE', this.#space.keys.referrers(`blobs:${root}`), 0, -1);
+  }
+
+  markErased(ids: readonly string[], isErased: boolean): Promise<void> {
+    // The digest is that of `entry_of` in tombstones.lua.
+    return this.#space.write(
+      ids.map((id) => [isErased ? 'SADD' : 'SREM', this.#space.keys.erased, sha1(id).slice(0, 20)]),
+    );
   }
 
   async deleteTree(root: string, tasks: readonly string[]): Promise<void> {

@@ -10,7 +10,7 @@ import { isFinal, type Task } from '../../../../core/tasks/contract.js';
 import { type Notification, sealedNotification } from '../../../automation/notifications/contract.js';
 import { submitNotification } from '../../../automation/notifications/submit.js';
 import { Triggers } from '../../../automation/triggers/client.js';
-import { selected, taskPages, type Visit } from './visit.js';
+import { selected, type TenantVisit, taskPages, type Visit } from './visit.js';
 
 /** What the tenant's tasks show about the messages that they may have left in RabbitMQ. */
 export interface Survey {
@@ -26,7 +26,7 @@ export interface Survey {
 
 const CANCEL_BATCH_SIZE = 50;
 
-export async function visitKeys({ instance, tenant, actor, found }: Visit): Promise<void> {
+export async function visitKeys({ instance, tenant, actor, found }: TenantVisit): Promise<void> {
   const { apiKeys: store, journal, clock, names } = instance.ports;
   const keys = new ApiKeys({ store, journal, clock, names, actor });
   for (const key of await keys.list()) {
@@ -40,7 +40,7 @@ export async function visitKeys({ instance, tenant, actor, found }: Visit): Prom
   }
 }
 
-export async function visitSchedules({ instance: { ports }, tenant, found }: Visit): Promise<void> {
+export async function visitSchedules({ instance: { ports }, tenant, found }: TenantVisit): Promise<void> {
   for (const { spec } of await ports.schedules.list())
     if (spec.task.tenant === tenant)
       await found('schedules', {
@@ -50,7 +50,7 @@ export async function visitSchedules({ instance: { ports }, tenant, found }: Vis
       });
 }
 
-export async function visitTriggers({ instance, tenant, actor, found }: Visit): Promise<void> {
+export async function visitTriggers({ instance, tenant, actor, found }: TenantVisit): Promise<void> {
   for (const { spec } of await instance.ports.triggers.list())
     if (spec.task.tenant === tenant)
       await found('triggers', {
@@ -74,7 +74,7 @@ export function mayBeQueued({ status, reason, attempt, ready_at, submitted_prior
  * Stores the tenant's waitlisted tasks without dispatching them, so that visitUnfinished() cancels them. Only runs are
  * held, because mayBeQueued() would overlook the original message of a held task.
  */
-async function visitWaitlisted(visit: Visit, survey: Survey): Promise<void> {
+async function visitWaitlisted(visit: TenantVisit, survey: Survey): Promise<void> {
   const { instance, tenant, purpose, found, problem } = visit;
   const waitlists = await HeldWaitlists.open(instance, { tenant });
   try {
@@ -107,36 +107,60 @@ async function forecast({ found }: Visit, survey: Survey, messages: readonly Wai
 }
 
 /** Cancels each task on its own, since a subtask may belong to another tenant. */
-export async function visitUnfinished(visit: Visit): Promise<Survey> {
-  const { instance, tenant, found } = visit;
-  const survey: Survey = { tasks: 0, lastEnd: 0, capabilities: new Set(), agents: new Set(), compensations: [] };
+export async function visitUnfinished(visit: TenantVisit): Promise<Survey> {
+  const survey = emptySurvey();
   await visitWaitlisted(visit, survey);
-  const stop = async (own: readonly Task[], beforeCancel?: (task: Task) => Promise<void>): Promise<void> => {
-    const unfinished = own.filter(({ status }) => !isFinal(status));
-    const erase = async (): Promise<void> => {
-      for (const task of unfinished) await beforeCancel?.(task);
-      await cancel(
-        visit,
-        unfinished.filter((task) => !isOfCompensation(task)),
-      );
-    };
-    await found('unfinished', { count: beforeCancel === undefined ? unfinished.length : 0, erase });
-    if (unfinished.length > 0) survey.lastEnd = await instance.ports.schedules.now();
-    for (const task of own) {
-      survey.tasks += 1;
-      if (hasUndoKey(task.id) && task.status !== 'completed') survey.compensations.push(task.id);
-      if (task.finished_at !== undefined) survey.lastEnd = Math.max(survey.lastEnd, Date.parse(task.finished_at));
-      // The end of a dependency can make an unfinished task ready before it is cancelled.
-      if (isFinal(task.status) && !mayBeQueued(task)) continue;
-      for (const capability of [task.capability, ...(task.moved_from ?? [])]) survey.capabilities.add(capability);
-      if (task.assigned_to !== undefined) survey.agents.add(task.assigned_to);
-    }
-  };
-  for await (const page of taskPages(instance, { outline: true }))
-    await stop(page.filter((task) => task.tenant === tenant));
-  await found('notifications', { count: 0, erase: () => clearOutboxes(visit) });
-  for await (const page of notificationPages(visit)) await stop(page, (task) => notifyOthers(visit, task));
+  for await (const page of taskPages(visit.instance, { outline: true }))
+    await stopTasks(
+      visit,
+      survey,
+      page.filter((task) => task.tenant === visit.tenant),
+    );
+  await stopNotifications(visit, survey);
   return survey;
+}
+
+export const emptySurvey = (): Survey => ({
+  tasks: 0,
+  lastEnd: 0,
+  capabilities: new Set(),
+  agents: new Set(),
+  compensations: [],
+});
+
+/** Cancels the unfinished ones of these tasks, and adds all of them to the survey. */
+export async function stopTasks(
+  visit: Visit,
+  survey: Survey,
+  own: readonly Task[],
+  beforeCancel?: (task: Task) => Promise<void>,
+): Promise<void> {
+  const { instance, found } = visit;
+  const unfinished = own.filter(({ status }) => !isFinal(status));
+  const erase = async (): Promise<void> => {
+    for (const task of unfinished) await beforeCancel?.(task);
+    await cancel(
+      visit,
+      unfinished.filter((task) => !isOfCompensation(task)),
+    );
+  };
+  await found('unfinished', { count: beforeCancel === undefined ? unfinished.length : 0, erase });
+  if (unfinished.length > 0) survey.lastEnd = await instance.ports.schedules.now();
+  for (const task of own) {
+    survey.tasks += 1;
+    if (hasUndoKey(task.id) && task.status !== 'completed') survey.compensations.push(task.id);
+    if (task.finished_at !== undefined) survey.lastEnd = Math.max(survey.lastEnd, Date.parse(task.finished_at));
+    // The end of a dependency can make an unfinished task ready before it is cancelled.
+    if (isFinal(task.status) && !mayBeQueued(task)) continue;
+    for (const capability of [task.capability, ...(task.moved_from ?? [])]) survey.capabilities.add(capability);
+    if (task.assigned_to !== undefined) survey.agents.add(task.assigned_to);
+  }
+}
+
+export async function stopNotifications(visit: Visit, survey: Survey): Promise<void> {
+  await visit.found('notifications', { count: 0, erase: () => clearOutboxes(visit) });
+  for await (const page of notificationPages(visit))
+    await stopTasks(visit, survey, page, (task) => notifyOthers(visit, task));
 }
 
 async function cancel({ instance, actor }: Visit, tasks: readonly Task[]): Promise<void> {

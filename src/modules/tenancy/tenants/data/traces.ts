@@ -1,18 +1,18 @@
 // The stages of a walk for what shared records quote of a tenant's work: the logs of triggers, the overview's
 // reports about changed code, and the labels in charts.
 import { LABEL, seriesName } from '../../../views/throughput/charts/measures.js';
-import { selected, taskPages, type Visit } from './visit.js';
+import { selected, type TenantVisit, taskPages, type Visit } from './visit.js';
 
 export async function visitDeliveries({ instance: { ports }, owns, data, found }: Visit): Promise<void> {
   for (const { spec } of await ports.triggers.list())
     await found('deliveries', await data[0].deliveries(spec.name, (entry) => owns.event(entry)));
 }
 
-export async function visitMismatches({ instance: { ports }, tenant, owns, found }: Visit): Promise<void> {
+export async function visitMismatches({ instance: { ports }, owns, found }: Visit, tenant?: string): Promise<void> {
   const { mismatches } = ports;
   const erase = async (): Promise<void> => {
-    await mismatches.erase(tenant);
-    // A manager counts again, without the tenant's workflows, which have been cancelled.
+    await mismatches.erase(async (id, ofTenant) => (tenant === undefined ? owns.task(id) : ofTenant === tenant));
+    // A manager counts again, without these workflows, which have ended.
     const quoted = await selected(await mismatches.missing(), ({ example }) => owns.task(example));
     if (quoted.length > 0) await mismatches.setMissing([]);
   };
@@ -20,7 +20,7 @@ export async function visitMismatches({ instance: { ports }, tenant, owns, found
 }
 
 /** A chart sums the tasks of all tenants by label. A value that other work has too is not the tenant's. */
-export async function visitCharts({ instance, tenant, data: [store], found }: Visit): Promise<void> {
+export async function visitCharts({ instance, tenant, data: [store], found }: TenantVisit): Promise<void> {
   const unshared = await store.labelSeries(tenant);
   if (unshared.size === 0) return;
   const own = new Set([...unshared.keys()].filter((series) => unshared.get(series)));

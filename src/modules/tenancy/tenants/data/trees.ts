@@ -17,12 +17,12 @@ import { ARTIFACT } from '../../../../core/queue/task/rules/reserved-keys.js';
 import { isFinal, type Task } from '../../../../core/tasks/contract.js';
 import { deleteHistory, historyLines, refsIn, visitBlobs, withBlobs } from './belongings.js';
 import { notificationOf, notificationPages } from './stop.js';
-import { taskPages, type Visit } from './visit.js';
+import { type TenantVisit, taskPages, type Visit } from './visit.js';
 
 /** Whether a task may be erased now. */
 export type IsSettled = (task: Task) => boolean;
 
-interface Tree {
+export interface Tree {
   readonly root: string;
   /** The ids of the tenant's tasks, and of the others. */
   readonly own: readonly string[];
@@ -30,12 +30,14 @@ interface Tree {
   readonly isSettled: boolean;
   /** A task of another tenant is unfinished. */
   readonly isInUse: boolean;
+  /** Blobs to which work outside the tree refers. */
+  readonly spared?: ReadonlySet<string>;
 }
 
 const CONCURRENT_TREES = 20;
 const MAX_REMEMBERED = 10_000;
 
-export async function visitTrees(visit: Visit, isSettled: IsSettled): Promise<void> {
+export async function visitTrees(visit: TenantVisit, isSettled: IsSettled): Promise<void> {
   // A tree is visited with the first of its tasks by id. So no list of visited trees is needed, and this is only a cache.
   const firsts = new Map<string, Promise<string>>();
   const visitAt = async (task: Task): Promise<void> => {
@@ -57,7 +59,7 @@ export async function visitTrees(visit: Visit, isSettled: IsSettled): Promise<vo
   }
 }
 
-async function readTree(visit: Visit, task: Task, isSettled: IsSettled, isApart: boolean): Promise<Tree> {
+async function readTree(visit: TenantVisit, task: Task, isSettled: IsSettled, isApart: boolean): Promise<Tree> {
   const root = isApart ? task.id : rootOfTask(task);
   const [own, others] = [new Set([task.id]), [] as string[]];
   const tree = { isSettled: isSettled(task), isInUse: false };
@@ -73,12 +75,13 @@ async function readTree(visit: Visit, task: Task, isSettled: IsSettled, isApart:
   return { ...tree, root, own: [...own].sort(), others };
 }
 
-async function visitTree(visit: Visit, tree: Tree): Promise<void> {
+export async function visitTree(visit: Visit, tree: Tree): Promise<void> {
   const { root, own } = tree;
   if (visit.purpose === 'erase' && !tree.isSettled) return;
   const runs = await wholeRuns(visit, own);
-  const isShared = tree.others.length > 0 || runs.isPartial || (await hasOtherReaders(visit, own));
-  await visitBlobs(visit, [root, ...own], isShared ? await ownBlobs(visit, tree) : undefined);
+  const isShared = tree.others.length > 0 || runs.isPartial || (await otherReader(visit, own)) !== undefined;
+  const isOwn = isShared ? await ownBlobs(visit, tree) : () => true;
+  await visitBlobs(visit, [root, ...own], (blob, list) => isOwn(blob, list) && !tree.spared?.has(blob));
   await visit.found('tasks', {
     count: own.length,
     async *lines() {
@@ -95,7 +98,7 @@ async function visitTree(visit: Visit, tree: Tree): Promise<void> {
 const runOf = (id: string): string => splitTaskId(id).run;
 
 /** The runs of several tasks that have no task besides these. `isPartial`: some other run has one of these too. */
-async function wholeRuns({ instance }: Visit, tasks: readonly string[]) {
+export async function wholeRuns({ instance }: Pick<Visit, 'instance'>, tasks: readonly string[]) {
   const sizes = new Map<string, number>();
   for (const id of tasks) if (runOf(id) !== id) sizes.set(runOf(id), (sizes.get(runOf(id)) ?? 0) + 1);
   // A standalone task has the id of its run, which gains tasks such as its compensation.
@@ -111,14 +114,18 @@ async function wholeRuns({ instance }: Visit, tasks: readonly string[]) {
   return runs;
 }
 
-async function hasOtherReaders({ instance, data, tenant }: Visit, tasks: readonly string[]): Promise<boolean> {
+/** An unfinished task of another owner that reads the results of these tasks. */
+export async function otherReader(
+  { instance, data, owns }: Visit,
+  tasks: readonly string[],
+): Promise<string | undefined> {
   const runs = [...new Set(tasks.map(runOf))];
   for (const [partition, store] of data.entries())
     for (const id of await store.readers(runs.filter((run) => partitionOf(run) === partition))) {
       const reader = await instance.ports.tasks.find(id);
-      if (reader !== undefined && reader.tenant !== tenant && !isFinal(reader.status)) return true;
+      if (reader !== undefined && !isFinal(reader.status) && !(await owns.task(id))) return id;
     }
-  return false;
+  return undefined;
 }
 
 /**
@@ -162,7 +169,7 @@ const inPartition = (ids: readonly string[], partition: number): string[] =>
   ids.filter((id) => partitionOf(id) === partition);
 
 /** The lines that may refer to blobs. */
-async function* recordLines({ instance, data }: Visit, id: string): AsyncGenerator<object> {
+export async function* recordLines({ instance, data }: Visit, id: string): AsyncGenerator<object> {
   const { tasks, archives } = instance.ports;
   const [task, attempts, handoffs] = await Promise.all([tasks.find(id), tasks.history(id), tasks.handoffs(id)]);
   if (task === undefined) return;
@@ -211,7 +218,7 @@ export async function visitNotifications(visit: Visit, isSettled: IsSettled): Pr
 }
 
 /** Rows of the archive that no list shows: their tree was replayed and then lost, or deleted while it was being archived. */
-export async function visitStaleRows({ instance, tenant, found, problem }: Visit): Promise<void> {
+export async function visitStaleRows({ instance, tenant, found, problem }: TenantVisit): Promise<void> {
   for (const archive of instance.ports.archives ?? [])
     for await (const { root, tasks } of archive.treesOf(tenant)) {
       if ((await instance.ports.tasks.treeTasks(root, { limit: 1 })).tasks.length > 0) continue;

@@ -21,16 +21,19 @@ export interface Visitor {
 
 export interface Visit extends Visitor {
   readonly instance: TenantHost;
-  readonly tenant: string;
   readonly owns: Ownership;
   /** By partition. */
   readonly data: readonly [TenantData, ...PartitionData[]];
 }
 
+export interface TenantVisit extends Visit {
+  readonly tenant: string;
+}
+
 export function dataOf({ ports }: { readonly ports: Pick<TenantHost['ports'], 'tenantData'> }): Visit['data'] {
   if (ports.tenantData !== undefined) return ports.tenantData as Visit['data'];
   throw NotSupported(
-    'An installation in memory cannot export or erase a tenant',
+    'An installation in memory cannot export or erase data',
     'Stop the process, which discards all its data, or use Redis and RabbitMQ',
   );
 }

@@ -13,19 +13,19 @@ import { visitGraphThreads, visitPlainWorkflows } from './belongings.js';
 import { visitChats } from './chats.js';
 import type { Problem } from './contract.js';
 import { visitHistories, visitLetters } from './letters.js';
-import { Ownership } from './ownership.js';
+import { TenantOwnership } from './ownership.js';
 import { visitQueues } from './queues.js';
 import { visitBreakers, visitConversations, visitCosts, visitDecisions, visitEvents } from './records.js';
 import { mayBeQueued, type Survey, visitKeys, visitSchedules, visitTriggers, visitUnfinished } from './stop.js';
 import { visitCharts, visitDeliveries, visitMismatches } from './traces.js';
 import { visitNotifications, visitStaleRows, visitTrees } from './trees.js';
-import { dataOf, type Visit, type Visitor } from './visit.js';
+import { dataOf, type TenantVisit, type Visit, type Visitor } from './visit.js';
 
 /**
  * How long after its end a task can still cause writes. An agent gives an aborted handler 5 s to return, and a process
  * that has assigned a task checks for 6 s that Redis has not lost it, and would store it again.
  */
-const QUIET_MS = 7000;
+export const QUIET_MS = 7000;
 /** RabbitMQ takes back a message that an agent has not acknowledged for this long. */
 const UNACKED_MS = 31 * 60_000;
 
@@ -33,16 +33,15 @@ const UNACKED_MS = 31 * 60_000;
 export async function walkTenant(instance: TenantHost, tenant: string, visitor: Visitor): Promise<number> {
   const { ports } = instance;
   const data = dataOf(instance);
-  const visit: Visit = { ...visitor, instance, tenant, data, owns: new Ownership(tenant, ports.tasks, data[0]) };
+  const visit: TenantVisit = {
+    ...visitor,
+    instance,
+    tenant,
+    data,
+    owns: new TenantOwnership(tenant, ports.tasks, data[0]),
+  };
   const { found, purpose } = visit;
-  await checkStores(visit);
-  // A published task has no tenant until it is stored.
-  const { unstored } = await waitForIngest(instance, undefined);
-  if (unstored > 0)
-    visit.problem({
-      what: 'No manager has read the latest published tasks, which may belong to the tenant',
-      next: "Check with 'muster status' that a manager runs, and repeat this",
-    });
+  const isIngested = await checkStores(visit);
 
   await visitKeys(visit);
   await visitSchedules(visit);
@@ -57,18 +56,18 @@ export async function walkTenant(instance: TenantHost, tenant: string, visitor: 
     for (const store of ports.recoveries ?? []) await store.forget((await ports.schedules.now()) - QUIET_MS);
   const isSettled = survey === undefined ? () => true : await emptyQueues(visit, survey);
   // A manager would store an erased task again from its copy, and it would run again.
-  if (purpose === 'erase' && unstored > 0) return survey!.tasks;
+  if (purpose === 'erase' && !isIngested) return survey!.tasks;
 
   await visitEvents(visit);
   await visitDeliveries(visit);
-  await visitMismatches(visit);
+  await visitMismatches(visit, tenant);
   if (purpose !== 'export') await visitCharts(visit);
   await visitDecisions(visit);
   await visitHistories(visit);
   await visitGraphThreads(visit);
   await visitPlainWorkflows(visit);
   await visitLetters(visit);
-  await visitTransactions(visit);
+  await visitTransactions(visit, 'tenant', [tenant]);
   await visitCosts(visit);
   for await (const some of data[0].answers(tenant)) await found('answers', some);
   for (const store of data)
@@ -88,7 +87,9 @@ export async function walkTenant(instance: TenantHost, tenant: string, visitor: 
   return survey?.tasks ?? 0;
 }
 
-async function checkStores({ instance: { ports }, data, problem }: Visit): Promise<void> {
+/** Resolves to false if published tasks wait for a manager. */
+export async function checkStores({ instance, data, problem }: Visit): Promise<boolean> {
+  const { ports } = instance;
   if (ports.postgres === undefined && (await data[0].hasUsedPostgres()))
     problem({
       what: 'This installation has stored data in PostgreSQL, which this process cannot reach',
@@ -96,6 +97,14 @@ async function checkStores({ instance: { ports }, data, problem }: Visit): Promi
     });
   // After Redis has lost data, lists show archived work only once its marks are back.
   for (const archive of ports.archives ?? []) while (!(await archive.checkMarks()));
+  // A published task has no owner until it is stored.
+  const { unstored } = await waitForIngest(instance, undefined);
+  if (unstored > 0)
+    problem({
+      what: 'No manager has read the latest published tasks, which may be affected',
+      next: "Check with 'muster status' that a manager runs, and repeat this",
+    });
+  return unstored === 0;
 }
 
 /** Resolves to false if a compensation of the tenant is unfinished or has failed. Erasing it would lose what it must undo. */
