@@ -31,7 +31,7 @@ export interface Submission<Answer, Result> {
 }
 
 /** Once this resolves, the work cannot be lost. */
-export async function submit<Answer, Result>(
+export async function submit<Answer extends { readonly outcome: string }, Result>(
   deps: QueueCommandsDeps,
   submission: Submission<Answer, Result>,
   caller: Origin,
@@ -49,10 +49,21 @@ export async function submit<Answer, Result>(
   let placed = await place(deps, submission.request, origin);
   if ((placed.origin.hops ?? 0) > 0 && submission.request.message !== 'restored') await checkDepth(deps, placed.origin);
   if (placed.tasks.some(hasRelativeTime)) placed = await resolveTimes(deps, placed);
-  const records = await submission.build(placed);
+  const built = await submission.build(placed);
+  const records = built.slice();
   const entrance = await provision(deps, submission.request, placed, records);
   const answer = await submission.store(placed, records, entrance);
+  if (answer.outcome === 'erased')
+    await discardInputs(
+      deps,
+      records.filter((record, i) => record !== built[i]),
+    );
   return submission.conclude(placed, records, entrance, answer);
+}
+
+/** A repeated submission of erased work must not leave its large inputs in the blob store. */
+async function discardInputs({ values }: QueueCommandsDeps, offloaded: readonly NewTask[]): Promise<void> {
+  for (const { body } of offloaded) await values.discard(JSON.parse(body).parameters_blob);
 }
 
 /** Rejects a submission while RabbitMQ is unavailable. Called first, so that a rejected task is never stored. */

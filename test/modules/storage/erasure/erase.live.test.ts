@@ -99,25 +99,24 @@ function erases(settings: () => Promise<Settings>, stores: readonly string[]): v
         (moved) => moved === 0,
       );
     const [ofA, ofB] = await placesWith(w, A, B);
-    expect(kindsOf(ofA!)).toEqual(
-      expect.arrayContaining([
-        ...stores,
-        'redis feed',
-        'redis edited',
-        'redis thread',
-        'redis vote',
-        'queue dlq',
-        'queue task',
-        'blob',
-      ]),
-    );
+    const everywhere = [
+      ...stores,
+      'redis feed',
+      'redis edited',
+      'redis thread',
+      'redis vote',
+      'queue dlq',
+      'queue task',
+      'blob',
+    ];
+    for (const places of [ofA!, ofB!]) expect(kindsOf(places)).toEqual(expect.arrayContaining(everywhere));
     const tasksOfB = await client.tasks({ root: 'b' });
 
     await expect(client.erase('a.work')).rejects.toThrow("'muster erase a'");
-    expect((await muster(['erase', 'a'], env)).stderr).toContain('--yes');
+    expect((await muster(['erase', 'a'], env)).err).toContain('--yes');
     const preview = await json(['erase', '--label', `about=${A}`, '--dry-run'], env);
     expect(preview.document).toMatchObject({ roots: ['a'], counts: { tasks: 7, dead_letters: 2, shared_blobs: 1 } });
-    expect((await placesWith(w, A))[0]).toEqual(expect.arrayContaining(ofA!));
+    expect(kindsOf((await placesWith(w, A))[0]!)).toEqual(expect.arrayContaining(everywhere));
 
     // It is interrupted after it has barred the ids, and again before it deletes the tasks.
     const labels = { about: A };
@@ -155,8 +154,8 @@ function erases(settings: () => Promise<Settings>, stores: readonly string[]): v
     expect(await placesWith(w, A)).toEqual([[]]);
 
     expect(await client.tasks({ root: 'b' })).toEqual(tasksOfB);
-    // The agent has dropped the message of the cancelled task, and the notification was divided.
-    const lasting = kindsOf(ofB!).filter((kind) => kind !== 'queue task');
+    // The agent has dropped the message of the cancelled task.
+    const lasting = everywhere.filter((kind) => kind !== 'queue task');
     expect(kindsOf((await placesWith(w, B))[0]!)).toEqual(expect.arrayContaining(lasting));
     expect(await client.artifacts.read(artifact as never)).toBe(SHARED);
     expect((await muster(['audit', 'verify'], env)).code).toBe(0);
