@@ -61,13 +61,17 @@ const LAYERS = [
   ...below('modules/views', 'executions details'),
   ...below('modules/storage', 'partitions archive configuration recovery retention'),
   'modules/tenancy/tenants',
+  'modules/storage/erasure',
 
   'app',
   ...below('app', 'telemetry manager'),
   // The operations that the client offers as methods. All others may call the client.
   'interfaces/http-agents/short-leases.ts',
   ...below('interfaces/operations', 'journaled.ts scoping.ts definition.ts task-filters.ts'),
-  ...below('interfaces/operations', 'backlog.ts caps.ts queues.ts dead-letters.ts dead-letter-changes.ts sdk.ts'),
+  ...below(
+    'interfaces/operations',
+    'backlog.ts caps.ts queues.ts dead-letters.ts dead-letter-changes.ts erase.ts sdk.ts',
+  ),
   'app/client',
   ...below('integrations', 'ai chat changes a2a repositories coding'),
   'app/agent',

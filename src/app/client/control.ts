@@ -7,16 +7,10 @@ import { validate } from '../../base/validation/validate.js';
 import { requireOwnWork, requireTrusted } from '../../core/policies/untrusted/operator-actions.js';
 import { type CancelOptions, checkCancelOptions } from '../../core/queue/graph/cancellation/options.js';
 import type { Cancelled } from '../../core/queue/graph/cancellation/sweep.js';
+import { workflowTypeOf } from '../../core/queue/task/trace-events.js';
 import { approveSpan } from '../../core/spans.js';
 import { requireDecider } from '../../core/tasks/approvals/deciders.js';
-import {
-  type ApproveOptions,
-  type RefuseOptions,
-  type ResolveOptions,
-  type RunHandle,
-  type TaskHandle,
-  workflowTypeOf,
-} from '../../core/tasks/client.js';
+import type { ApproveOptions, RefuseOptions, ResolveOptions, RunHandle, TaskHandle } from '../../core/tasks/client.js';
 import type { TaskMessage } from '../../core/tasks/contract.js';
 import { skipReason } from '../../core/tasks/contract.js';
 import { runIdOf, type Scope } from './scope.js';

@@ -18,7 +18,7 @@ import type { NamedLimit } from '../policies/limits/uses.js';
 import { originOfParent } from '../queue/submit/parent.js';
 import { survivorsOf } from '../queue/task/merged.js';
 import { carriedBy, type Origin } from '../queue/task/origin.js';
-import { WORKFLOW_TAG } from '../queue/task/rules/of-workflow.js';
+import { workflowTypeOf } from '../queue/task/trace-events.js';
 import { submitSpan, submittedRun } from '../spans.js';
 import {
   type FailureRule,
@@ -241,16 +241,6 @@ export const rootOptions = ({ budget, on_budget_spent, labels }: RootFields): Su
   onBudgetSpent: on_budget_spent,
   labels,
 });
-
-/** undefined: no agent offers the capability as a workflow. */
-export async function workflowTypeOf(
-  instance: CoreInstance,
-  { capability, labels }: Pick<SingleTaskSpec, 'capability' | 'labels'>,
-) {
-  const offers = (await instance.agents()).byCapability(capability).flatMap(({ capabilities }) => capabilities);
-  const isWorkflow = offers.some(({ name, tags }) => name === capability && tags.includes(WORKFLOW_TAG));
-  return isWorkflow ? (labels?.workflow_type ?? capability) : undefined;
-}
 
 /**
  * Stores and dispatches a task. Once this resolves, the task cannot be lost. `after` lists task ids of the run to join.

@@ -1,4 +1,5 @@
 // A night of the template `fleet` in a real Jaeger, which this file installs from conda-forge unless it is on PATH.
+// As an administrator: one process is the publisher, the agents and their manager.
 import { cpSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { environmentOf } from '../../interfaces/cli/terminal.js';

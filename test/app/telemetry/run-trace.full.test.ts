@@ -79,8 +79,8 @@ it('is one trace, with retry, death and replay under the original submission', a
   await w.until('run.finished', { status: 'completed' }, 60_000);
   const expected = [
     'client: submit muster.task [task.ready]',
-    '  manager: release',
-    '  manager: release failed(failed)',
+    '  manager-0: release',
+    '  manager-0: release failed(failed)',
     '    ann: build build#1',
     '      ann: process work build#1 [task.started task.completed]',
     '    ann: deploy deploy#0 failed(dependency_failed)',

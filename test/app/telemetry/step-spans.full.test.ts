@@ -39,6 +39,8 @@ async function traced(work: () => Promise<unknown>): Promise<void> {
   const tracing = await startTracing({ mode: 'otlp', serviceName: 'test' });
   try {
     await work();
+    // An agent that stops waits for the spans of the tasks that it has ended.
+    await w.endMembers();
   } finally {
     await tracing.shutdown();
   }

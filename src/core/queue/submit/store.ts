@@ -129,7 +129,7 @@ export interface AboveWatermark {
 }
 
 /** Nothing was stored, because work with this id was erased. */
-interface Erased {
+export interface Erased {
   readonly outcome: 'erased';
 }
 

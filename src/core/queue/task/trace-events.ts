@@ -12,8 +12,8 @@ import type { EmittedName, EmittedRecord } from '../../catalog.js';
 import type { EventContent } from '../../emitter.js';
 import type { CoreInstance } from '../../instance.js';
 import { addRunSpan, addSpanToTask, addTaskEvent, addTaskSpan } from '../../spans.js';
-import { workflowTypeOf } from '../../tasks/client.js';
 import type { Task, TaskMessage } from '../../tasks/contract.js';
+import { WORKFLOW_TAG } from './rules/of-workflow.js';
 
 const ENDS: ReadonlySet<EmittedName> = new Set(['task.completed', 'task.dead', 'task.cancelled']);
 const TRACED: ReadonlySet<EmittedName> = new Set([
@@ -92,6 +92,16 @@ async function traceRunEnd({ ports: { tasks } }: CoreInstance, id: string): Prom
   if (previous === at || first === undefined || !wouldRecord(first.traceparent)) return;
   const { trace_extras: extras } = JSON.parse((await tasks.body(first.id)) ?? '{}') as Partial<TaskMessage>;
   addRunSpan(run, first.traceparent, { isFirst: previous === undefined, extras });
+}
+
+/** undefined: no agent offers the capability as a workflow. */
+export async function workflowTypeOf(
+  instance: CoreInstance,
+  { capability, labels }: Pick<Task, 'capability' | 'labels'>,
+) {
+  const offers = (await instance.agents()).byCapability(capability).flatMap(({ capabilities }) => capabilities);
+  const isWorkflow = offers.some(({ name, tags }) => name === capability && tags.includes(WORKFLOW_TAG));
+  return isWorkflow ? (labels?.workflow_type ?? capability) : undefined;
 }
 
 /** undefined: the event is no failure of an attempt. */

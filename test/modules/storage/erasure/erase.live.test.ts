@@ -89,6 +89,8 @@ function erases(settings: () => Promise<Settings>, stores: readonly string[]): v
     await w.join('cat', offers, { concurrency: 4 });
     // Its queue then keeps the messages.
     await (await w.join('bob', later)).stop();
+    // A manager would purge a queue that has only messages of cancelled tasks.
+    await client.submit('later', 'first');
     await Promise.all([plantTree('a', A), plantTree('b', B)]);
     const artifact = await client.result('a.share');
     await client.result(await client.submit('keep', { artifact } as never));
@@ -150,14 +152,14 @@ function erases(settings: () => Promise<Settings>, stores: readonly string[]): v
       () => client.task('last.a'),
       (task) => task?.status === 'completed',
     );
-    expect(ran.splice(0)).toEqual(['last']);
+    expect(ran.splice(0)).toEqual(['first', 'last']);
     expect(await placesWith(w, A)).toEqual([[]]);
 
     expect(await client.tasks({ root: 'b' })).toEqual(tasksOfB);
     // The agent has dropped the message of the cancelled task.
     const lasting = everywhere.filter((kind) => kind !== 'queue task');
     expect(kindsOf((await placesWith(w, B))[0]!)).toEqual(expect.arrayContaining(lasting));
-    expect(await client.artifacts.read(artifact as never)).toBe(SHARED);
+    expect(String(await client.artifacts.bytes(artifact as never))).toBe(SHARED);
     expect((await muster(['audit', 'verify'], env)).code).toBe(0);
     expect(await client.erase('b')).toMatchObject({
       status: 'completed',
