@@ -227,7 +227,7 @@ export const EXEMPTIONS: readonly Exemption[] = [
       ['README', 'publisher ──>'],
       ['guides/priority', 'Queued for 1.0 s'],
       ['operations/servers', 'PRIMARY_NAME'],
-      ['operations/tracing', 'the client stores the task'],
+      ['operations/tracing', 'the run is stored'],
     ],
   },
 ];

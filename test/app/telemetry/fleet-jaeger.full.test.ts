@@ -41,6 +41,8 @@ const EXPECTED = [
   '      dead letter',
   '      process open-pr',
   '      process open-pr',
+  '      process open-pr',
+  '      process open-pr',
   '    scan: completed',
   '      process scan',
   '    test: completed',

@@ -47,8 +47,11 @@ export const workErasure = gives(
     status: z
       .enum(['completed', 'incomplete'])
       .meta({ description: 'incomplete: see `problems`. Repeating the erasure continues it.' }),
+    /** The ids of the first 100 trees. */
     roots: z.array(z.string()).meta({ description: `The ids of the first ${MAX_LISTED_ROOTS} trees.` }),
+    /** What was found, by kind. */
     counts: workCounts,
+    /** What could not be reached, each with the next step. */
     problems: z.array(problem),
   }),
 );

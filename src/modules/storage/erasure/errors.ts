@@ -4,5 +4,5 @@ import { defineError } from '../../../base/errors/muster-error.js';
 export const NotErasable = defineError(
   'NOT_ERASABLE',
   { status: 409, retryable: false },
-  (why: string, next: string) => `Nothing was erased, because ${why}. Next: ${next}.`,
+  (why: string, next: string) => `The erasure is refused, because ${why}. Next: ${next}.`,
 );

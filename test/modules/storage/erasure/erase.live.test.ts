@@ -82,14 +82,14 @@ async function plantTree(id: string, marker: string): Promise<void> {
 
 function erases(settings: () => Promise<Settings>, stores: readonly string[]): void {
   it('erases the trees of a label permanently, and leaves other work whole', async () => {
-    planted = await tenantWorld(await settings());
+    // Otherwise a manager removes the messages of cancelled tasks from the idle queue.
+    planted = await tenantWorld({ ...(await settings()), MUSTER_QUEUE_IDLE_MS: 3_600_000 });
     ({ w } = planted);
     const { client } = w;
     const env = environmentOf(w);
     await w.join('cat', offers, { concurrency: 4 });
     // Its queue then keeps the messages.
     await (await w.join('bob', later)).stop();
-    // A manager would purge a queue that has only messages of cancelled tasks.
     await client.submit('later', 'first');
     await Promise.all([plantTree('a', A), plantTree('b', B)]);
     const artifact = await client.result('a.share');
