@@ -15,7 +15,7 @@ import { validate } from '../../base/validation/validate.js';
 import { toRecord } from '../policies/breakers/capability.js';
 import { type BreakerLimits, capabilityBreaker } from '../policies/breakers/contract.js';
 import { checkUnits } from '../policies/costs/units.js';
-import { checkLabelFields } from '../policies/labels/rules.js';
+import { checkLabelFields } from '../registry/label-fields.js';
 import { limitText } from '../policies/limits/uses.js';
 import { exposure, exposureOption } from '../ports/exposure/contract.js';
 import { untrustedOption } from '../queue/task/untrusted/contract.js';

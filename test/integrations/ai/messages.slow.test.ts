@@ -55,10 +55,10 @@ async function start(code: Code, { subtask = code, settings = {} } = {}): Promis
 }
 
 /** A loop that makes these calls, and then answers. */
-const loop = (ai: Durable, calls: Reply, answer: string, tools: object) => ({
+const loop = (ai: Durable, calls: Reply, answer: string, tools: object, emit = true) => ({
   model: ai.model(
     scripted(({ results }) => (results.length === 0 ? calls : answer)),
-    { emit: true },
+    { emit },
   ),
   tools: tools as ToolSet,
   prompt: answer,
@@ -297,10 +297,10 @@ it('says that a stream is full, and still asks for approvals', async () => {
 });
 
 describe('a sub-agent', () => {
-  const refunds = (ai: Durable) =>
-    loop(ai, [['refund', { usd: 5 }]], 'SECRET', ai.tools({ refund: toolOf(() => 'PAID') }, { approve: ['refund'] }));
+  const refunds = (ai: Durable, emit = true) =>
+    loop(ai, [['refund', { usd: 5 }]], 'SECRET', ai.tools({ refund: toolOf(() => 'PAID') }, { approve: ['refund'] }), emit);
   const streamed: Code = async (ai) => void (await streamText(refunds(ai)).text);
-  const generated: Code = async (ai) => void (await generateText(refunds(ai)));
+  const generated: Code = async (ai) => void (await generateText(refunds(ai, false)));
   const asTool =
     (code: Code, name = 'billing'): Code =>
     async (ai, flow) =>
@@ -321,13 +321,13 @@ describe('a sub-agent', () => {
   it.each<[string, Code, Code, unknown[]]>([
     ['in a tool', asTool(streamed), streamed, [inner]],
     ['in a tool of a sub-agent', asTool(asTool(streamed, 'middle')), streamed, [middle]],
-    ['in a tool, without streaming', asTool(generated), streamed, []],
+    ['in a tool, without `emit`', asTool(generated), streamed, []],
     ['in a tool of ai.stream()', pipedTool(streamed), streamed, [inner]],
     ['in ai.stream() in a tool', pipedTool((ai) => ai.stream(() => streamText(refunds(ai)))), streamed, [inner]],
     ['in a task', asTask, streamed, [inner]],
     ['in a task of ai.stream()', piped, (ai) => ai.stream(() => streamText(refunds(ai))), [inner]],
     ['in a tool of a task', asTask, asTool(streamed, 'middle'), [middle]],
-    ['in a task, without streaming', asTask, generated, []],
+    ['in a task, without `emit`', asTask, generated, []],
   ])('%s stays under its call, and asks in the chat', async (_, code, subtask, nested) => {
     const task = await start(code, { subtask });
     const [all, hidden] = [

@@ -8,7 +8,7 @@
 --   verdict: "complete", or the name of a function in verdicts.lua
 --   output: JSON
 --   error: JSON
---   details: JSON of the other fields of the verdict; see `verdictDetails` in settlement.ts. Also `span` and `is_saved`
+--   details: JSON of the other fields of the verdict; see `verdictDetails` in settlement.ts. Also `is_saved`
 --   unstarted: 1 if the attempt ended before its handler
 -- Reply, per settlement: "settled" if all other values are empty, or a list of
 --   "settled" | "stale": the token is not the latest | "unknown": there is no such task
@@ -70,7 +70,6 @@ local function complete(settlement, task, changes)
     lazy.add_reply(settlement.id, '{"event":"completed"}', now)
     changes.is_announced = true
   end
-  if settlement.span then redis.call('HSET', KEY.task(settlement.id), TASK.span, settlement.span) end
   end_task(
     settlement.id,
     'completed',

@@ -8,9 +8,9 @@ local MAX_ADDED = 32
 
 -- `entries`: a list of {name, value}.
 return function(run, entries)
-  local stored = HMGET(KEY.run(run), RUN.state, RUN.labels, RUN.added_labels)
-  if not stored.state then return end
-  local labels, names, is_added = decode_labels(stored.labels or '{}'), cjson.decode(stored.added_labels or '[]'), {}
+  local of_run = HMGET(KEY.run(run), RUN.state, RUN.labels, RUN.added_labels)
+  if not of_run.state then return end
+  local labels, names, is_added = decode_labels(of_run.labels or '{}'), cjson.decode(of_run.added_labels or '[]'), {}
   for _, name in ipairs(names) do
     is_added[name] = true
   end

@@ -94,8 +94,8 @@ const USES: Record<NameKind, readonly Use[]> = {
 /** These names are the same for the whole installation, so they are refused. */
 const IDS: readonly NameKind[] = ['id', 'workflow', 'thread', 'vote'];
 
-/** These start work, which an outer client does only for a named tenant (context.full.test.ts). */
-const STARTING: readonly NameKind[] = ['idempotency key', 'unique key', 'order key', 'conversation', 'id', 'workflow'];
+/** These start work or open a record, which an outer client does only for a named tenant (context.full.test.ts). */
+const STARTING: readonly NameKind[] = ['idempotency key', 'unique key', 'order key', 'conversation', 'id', 'workflow', 'session', 'schedule', 'trigger', 'thread', 'vote'];
 
 const calls = fc.array(fc.record({ tenant: fc.constantFrom('acme', 'bits'), isOuter: fc.boolean() }), {
   minLength: 3,
@@ -125,8 +125,6 @@ export function namesSuite(open: () => Promise<Client>, numRuns: number): void {
     const found = new Map<string, string>();
     const call = async ({ tenant, isOuter }: (typeof plan)[number]): Promise<void> => {
       const result = String(await client.result(await client.submit('use', isOuter, { tenant })));
-      // Only a bound client opens a record for a tenant.
-      if (isOuter && result.includes('is uncertain')) return;
       if (result.startsWith('refused')) {
         expect(result).toContain('belongs to another tenant');
         return expect(IDS).toContain(kind);
