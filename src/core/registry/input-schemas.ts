@@ -4,8 +4,8 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { enforceable } from '../../base/json/enforceable-schema.js';
 import { KEYWORDS, mapSchema } from '../../base/json/schema-keywords.js';
 import { unknownName } from '../../base/validation/closest.js';
-import { checkLabelFields } from './label-fields.js';
 import type { AgentCard } from './contract.js';
+import { checkLabelFields } from './label-fields.js';
 
 const MAX_REPORTED = 10;
 

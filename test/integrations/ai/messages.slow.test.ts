@@ -298,7 +298,13 @@ it('says that a stream is full, and still asks for approvals', async () => {
 
 describe('a sub-agent', () => {
   const refunds = (ai: Durable, emit = true) =>
-    loop(ai, [['refund', { usd: 5 }]], 'SECRET', ai.tools({ refund: toolOf(() => 'PAID') }, { approve: ['refund'] }), emit);
+    loop(
+      ai,
+      [['refund', { usd: 5 }]],
+      'SECRET',
+      ai.tools({ refund: toolOf(() => 'PAID') }, { approve: ['refund'] }),
+      emit,
+    );
   const streamed: Code = async (ai) => void (await streamText(refunds(ai)).text);
   const generated: Code = async (ai) => void (await generateText(refunds(ai, false)));
   const asTool =

@@ -8,10 +8,7 @@ import { readTenant } from '../input/option-values.js';
 import { type Options, text } from '../program/command.js';
 import { withClient } from './connections.js';
 
-export function withStartingClient<T>(
-  options: Options,
-  work: (client: Client) => Promise<T>,
-): Promise<T> {
+export function withStartingClient<T>(options: Options, work: (client: Client) => Promise<T>): Promise<T> {
   const tenant = readTenant(text(options, 'tenant'));
   return withClient(async (client) => {
     await checkStart(options, client);

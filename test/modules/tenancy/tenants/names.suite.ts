@@ -95,7 +95,19 @@ const USES: Record<NameKind, readonly Use[]> = {
 const IDS: readonly NameKind[] = ['id', 'workflow', 'thread', 'vote'];
 
 /** These start work or open a record, which an outer client does only for a named tenant (context.full.test.ts). */
-const STARTING: readonly NameKind[] = ['idempotency key', 'unique key', 'order key', 'conversation', 'id', 'workflow', 'session', 'schedule', 'trigger', 'thread', 'vote'];
+const STARTING: readonly NameKind[] = [
+  'idempotency key',
+  'unique key',
+  'order key',
+  'conversation',
+  'id',
+  'workflow',
+  'session',
+  'schedule',
+  'trigger',
+  'thread',
+  'vote',
+];
 
 const calls = fc.array(fc.record({ tenant: fc.constantFrom('acme', 'bits'), isOuter: fc.boolean() }), {
   minLength: 3,
