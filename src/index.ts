@@ -155,6 +155,7 @@ export type {
 } from './modules/collaboration/threads/client.js';
 export type { Votes } from './modules/collaboration/votes/client.js';
 export type { Tenants } from './modules/tenancy/tenants/client.js';
+export type { History, HistoryEvent, HistoryFilter } from './modules/views/history/contract.js';
 export type { TaskTree, TreeNode, TreeTotals } from './modules/views/tree/contract.js';
 
 // These large parts are otherwise loaded on first use. Jest transforms each file of a linked package as it is loaded,

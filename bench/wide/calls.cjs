@@ -129,6 +129,12 @@ function inputsOf(ids) {
     },
     showTaskTree: ofRuns,
     showExecution: ofRuns,
+    showHistory: {
+      '': { query: { id: ids.task } },
+      dead: { query: { id: ids.dead } },
+      'a label': { query: { label: 'repo=ledger' } },
+      'a large run': { query: { id: ids.largeRun }, isWhole: true },
+    },
     showRun: { '': {}, 'a large run': { params: large.params } },
     showRunSummary: ofRuns,
     listRunTasks: one({ params: large.params }),
@@ -319,6 +325,7 @@ function cliCalls(ids) {
   };
   const given = {
     submit: ['echo'],
+    history: [ids.task],
     'run export': [ids.run],
     'tenant export': ['large'],
     'handoff list': ['--task', ids.task],

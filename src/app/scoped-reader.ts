@@ -16,10 +16,11 @@ export function scopedReader(stores: StoreReader, scope: Scope | undefined): Sto
     Promise.all(parties.map(async (party) => ({ ...party, task: await shown(party.task) })));
   return {
     ...stores,
+    scope,
     tasks: overlay(tasks, {
       find: async (id) => ((await isVisible(id)) ? tasks.find(id) : undefined),
-      async findTreeTasks(ids) {
-        const found = await tasks.findTreeTasks(ids);
+      async findTreeTasks(ids, withDetails) {
+        const found = await tasks.findTreeTasks(ids, withDetails);
         const visible = await idsInScope(tasks, scope, found);
         return found.filter(({ id }) => visible.has(id));
       },

@@ -1,6 +1,7 @@
 // The stores of all features. A new feature adds its store to `Stores`. The type checker then requires it in
 // commonStores(), from which it also runs in memory and in the simulator.
 
+import type { Scope } from '../core/access/contract.js';
 import type { Redis } from 'ioredis';
 import type { Bus } from '../base/bus/port.js';
 import type { Postgres } from '../base/postgres/client.js';
@@ -86,7 +87,10 @@ export interface Stores extends CoreStores {
 }
 
 /** For operations that only read Redis, and work without RabbitMQ. */
-export interface StoreReader extends Stores, Reading {}
+export interface StoreReader extends Stores, Reading {
+  /** The scope of the caller's credentials, for a query that selects work itself. */
+  readonly scope?: Scope | undefined;
+}
 
 /** The part of an Instance that a StoreReader is made from. */
 interface ReaderDeps {

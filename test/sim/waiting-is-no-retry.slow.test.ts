@@ -26,7 +26,7 @@ afterEach(async () => {
 async function describeTask(id: string) {
   const task = (await world.client.task(id))!;
   const nowMs = world.clock.now();
-  const view = waterfall([task], nowMs);
+  const view = waterfall([task], await world.client.instance.ports.tasks.findTreeTasks([id], true), nowMs);
   const suspended = view.rows[0]!.segments.filter(({ kind }) => kind === 'suspended');
   return {
     waitedS: Math.round(suspended.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0) / 1000),

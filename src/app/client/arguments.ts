@@ -49,6 +49,7 @@ const CLIENT = {
   tasks: 1,
   getReadyTasks: 1,
   tree: 1,
+  history: 1,
   runState: 1,
   agents: 1,
   request: 4,

@@ -69,6 +69,7 @@ import type { Sessions } from '../../modules/collaboration/sessions/client.js';
 import type { Threads } from '../../modules/collaboration/threads/client.js';
 import type { Votes } from '../../modules/collaboration/votes/client.js';
 import type { Tenants } from '../../modules/tenancy/tenants/client.js';
+import type { History, HistoryFilter } from '../../modules/views/history/contract.js';
 import type { WaitingApproval } from '../../modules/views/tasks/contract.js';
 import type { TaskTree } from '../../modules/views/tree/contract.js';
 import type { Instance } from '../instance.js';
@@ -77,7 +78,7 @@ import { approveTask, cancelRun, cancelTask, refuseTask, resolveTask, setPriorit
 import { type PublishOptions, publishEvent, subscribeTo } from './events.js';
 import { FEATURES } from './features.js';
 import { awaitRun, awaitTask } from './outcomes.js';
-import { findApprovals, readTask, readTasks, readTree } from './queries.js';
+import { findApprovals, findHistory, readTask, readTasks, readTree } from './queries.js';
 import { ask, broadcast, gather } from './requests.js';
 import { runIdOf, Scope } from './scope.js';
 import { submitOne, submitRun } from './submit.js';
@@ -464,6 +465,14 @@ export class Client {
    */
   async tree(member: TaskHandle | RunHandle | string): Promise<TaskTree | undefined> {
     return readTree(this.#scope, member);
+  }
+
+  /**
+   * What has happened to a task, run or workflow and its descendants, or to all work with some labels, and what is still
+   * open. Resolves to undefined if the id is unknown or has expired.
+   */
+  async history(of: TaskHandle | RunHandle | string | HistoryFilter): Promise<History | undefined> {
+    return findHistory(this.#scope, of);
   }
 
   /** The progress of a run, or undefined if it does not exist or has expired. */

@@ -69,6 +69,7 @@ export const CLIENT_EFFECTS: Effects<typeof ARITIES.client> = {
   tasks: 'read',
   getReadyTasks: 'read',
   tree: 'read',
+  history: 'read',
   runState: 'read',
   agents: 'read',
   request: REQUEST,

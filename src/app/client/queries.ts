@@ -2,12 +2,14 @@
 import { listTenant } from '../../base/paging.js';
 import { readList } from '../../base/read-list.js';
 import { checkFilter, checkOptions } from '../../base/validation/options.js';
+import { validate } from '../../base/validation/validate.js';
 import { findOrSurvivor } from '../../core/queue/task/merged.js';
 import { markOfResult, strictest } from '../../core/queue/task/untrusted/contract.js';
 import type { RunHandle, TaskHandle } from '../../core/tasks/client.js';
 import type { Task } from '../../core/tasks/contract.js';
 import { listTasks, type TaskListOptions } from '../../core/tasks/views/list.js';
 import { withMaxAttempts } from '../../core/tasks/views/max-attempts.js';
+import type { History, HistoryFilter } from '../../modules/views/history/contract.js';
 import type { TaskTree } from '../../modules/views/tree/contract.js';
 import { runIdOf, type Scope } from './scope.js';
 
@@ -66,4 +68,28 @@ export async function readTree(scope: Scope, member: TaskHandle | RunHandle | st
   const tree = await scope.instance.pendingTasks.orRelayed(runIdOf(member), read);
   await scope.caller.readTasks(tree?.nodes.filter(({ error }) => error !== undefined).map(({ id }) => id) ?? []);
   return tree;
+}
+
+export async function findHistory(
+  scope: Scope,
+  of: TaskHandle | RunHandle | string | HistoryFilter,
+): Promise<History | undefined> {
+  const { storeReader } = require('../stores.js') as typeof import('../stores.js');
+  const { historyQuery } =
+    require('../../modules/views/history/contract.js') as typeof import('../../modules/views/history/contract.js');
+  const { readHistory } =
+    require('../../modules/views/history/read.js') as typeof import('../../modules/views/history/read.js');
+  const given = typeof of === 'string' || 'id' in of ? { id: runIdOf(of) } : queryOfFilter(of);
+  const query = validate(historyQuery, given, 'The history');
+  await scope.awaitRelay([query.id]);
+  const history = await readHistory(storeReader(scope.instance), query);
+  await scope.caller.readTasks([...new Set(history?.events.flatMap(({ tasks }) => tasks))]);
+  return history;
+}
+
+function queryOfFilter(filter: HistoryFilter): object {
+  checkOptions('history', filter, { labels: true, since: true, tenant: true, limit: true });
+  checkFilter('history', filter);
+  const { labels = {}, since, ...rest } = filter;
+  return { label: Object.entries(labels).map((label) => label.join('=')), since: since?.toISOString(), ...rest };
 }

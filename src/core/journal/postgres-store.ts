@@ -26,7 +26,7 @@ import {
 } from './chain.js';
 import { isDecision, ownerOf, type PendingDecision } from './decisions.js';
 import type { RedisJournal } from './redis-store.js';
-import { OF_AGENTS } from './search.js';
+import { OF_AGENTS, OF_LETTERS } from './search.js';
 import type { Journal, JournalEntry, JournalFilter, JournalRead, NewJournalEntry } from './store.js';
 
 // `text`, `hash` and `content` are the record. The other columns are derived from them, for searching.
@@ -277,14 +277,16 @@ function rowOf(link: Link, source: string): object {
   return { ms, sequence, source, text, hash, content, is_kept: isKept, ...derived };
 }
 
-/** As matches() in search.ts. */
+/** Selects the entries that matches() in search.ts accepts, and with an `object` all those about dead letters. */
 function conditionsOf({ actor, action, object, of, since, until, tenant, labels }: JournalFilter): Conditions {
   const where = new Conditions();
-  for (const [column, wanted] of Object.entries({ actor, action, object })) {
-    if (wanted?.endsWith('*'))
-      where.add(`${column} LIKE ${where.parameter(`${wanted.slice(0, -1).replace(/[\\%_]/g, '\\$&')}%`)}`);
-    else if (wanted !== undefined) where.add(`${column} = ${where.parameter(wanted.slice(0, MAX_INDEXED))}`);
-  }
+  const fits = (column: string, wanted: string): string =>
+    wanted.endsWith('*')
+      ? `${column} LIKE ${where.parameter(`${wanted.slice(0, -1).replace(/[\\%_]/g, '\\$&')}%`)}`
+      : `${column} = ${where.parameter(wanted.slice(0, MAX_INDEXED))}`;
+  if (actor !== undefined) where.add(fits('actor', actor));
+  if (action !== undefined) where.add(fits('action', action));
+  if (object !== undefined) where.add(`(${fits('object', object)} OR ${fits('action', `${OF_LETTERS}*`)})`);
   if (of === 'decisions') where.add('is_decision');
   if (of === 'agents') where.add(`action = ANY(${where.parameter([...OF_AGENTS])})`);
   if (of === 'operators') where.add(`action <> ALL(${where.parameter([...OF_AGENTS])})`);

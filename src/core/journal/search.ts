@@ -7,6 +7,9 @@ export type { JournalFilter };
 /** Actions performed by agents, as opposed to operators. */
 export const OF_AGENTS: ReadonlySet<string> = new Set(['agent.join', 'agent.leave']);
 
+/** The start of the actions on dead letters. */
+export const OF_LETTERS = 'letter.';
+
 const PAGE = 1000;
 
 export function matches(entry: JournalEntry, filter: JournalFilter): boolean {
@@ -15,13 +18,20 @@ export function matches(entry: JournalEntry, filter: JournalFilter): boolean {
   return (
     fits(entry.actor, actor) &&
     fits(entry.action, action) &&
-    fits(entry.object, object) &&
+    objectsOf(entry).some((one) => fits(one, object)) &&
     (of === 'decisions' ? isDecision(entry) : of === 'all' || OF_AGENTS.has(entry.action) === (of === 'agents')) &&
     (since === undefined || msOf(entry) >= since) &&
     (until === undefined || msOf(entry) < until) &&
     (tenant === undefined || own === tenant) &&
     Object.entries(labels).every(([name, value]) => Object.hasOwn(has, name) && has[name] === (value ?? has[name]))
   );
+}
+
+/** An action on dead letters is also about each listed one, and about its task. */
+function objectsOf({ action, object, details }: JournalEntry): string[] {
+  if (!action.startsWith(OF_LETTERS)) return [object];
+  const letters = [object, ...(Array.isArray(details?.ids) ? details.ids.map(String) : [])];
+  return letters.flatMap((letter) => [letter, letter.replace(/:\d+$/, '')]);
 }
 
 function fits(value: string, wanted: string | undefined): boolean {

@@ -83,7 +83,9 @@ export class QueueCommands {
     const state = reason === 'deadline' ? 'dead' : 'cancelled';
     const { tasks, backup } = this.#deps;
     if (backup !== undefined) await this.#deps.history.restoreCompletion(id);
-    const how = { state, reason, note, backlogStates, seen, descendants } as const;
+    // The error of a task that ends for another reason already says why.
+    const act = reason === 'cancelled_by_request' && by ? ({ act: 'cancelled', by, reason: note } as const) : undefined;
+    const how = { state, reason, note, backlogStates, seen, descendants, act } as const;
     let answer = await tasks.cancel(id, how);
     if (answer.outcome === 'unknown' && backup !== undefined) {
       if (await backup.hasCompleted(id)) return { cancelled: false, state: 'completed' };

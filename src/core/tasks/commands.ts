@@ -35,16 +35,16 @@ export class TaskCommands extends QueueCommands {
   /** `id`: a task or a run. Resolves to the previous priority. Rejects with TASK_NOT_FOUND or PRIORITY_FIXED. */
   async setPriority(id: string, priority: Priority, by: string): Promise<Priority> {
     const { tasks, backup } = this.#deps;
-    let answer = await tasks.setPriority(id, toClass(priority));
+    let answer = await tasks.setPriority(id, toClass(priority), by);
     if (answer.outcome === 'unknown' && (await backup?.recover(id)))
-      answer = await tasks.setPriority(id, toClass(priority));
+      answer = await tasks.setPriority(id, toClass(priority), by);
     if (answer.outcome === 'refused') throw PriorityFixed(id, answer.state);
     if (answer.outcome === 'unknown') throw TaskNotFound(id);
     if (answer.outcome !== 'run') return this.#announce(id, answer, priority, by);
     // A task that starts or ends in the meantime refuses the change.
     let previous = answer.previous === undefined ? undefined : PRIORITIES[answer.previous];
     for (const some of inBatches(await tasks.runTasks(id), BATCH)) {
-      const answers = await Promise.all(some.map((task) => tasks.setPriority(task, toClass(priority))));
+      const answers = await Promise.all(some.map((task) => tasks.setPriority(task, toClass(priority), by)));
       const before = answers.map((one, i) => one.outcome === 'set' && this.#announce(some[i]!, one, priority, by));
       previous ??= before.find((one) => one !== false);
     }

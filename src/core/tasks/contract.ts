@@ -407,6 +407,9 @@ export const skipReason = z.string().min(1).max(MAX_SKIP_REASON).meta({ descript
 /** An attempt that did not complete: its handler failed, it timed out, or its agent was lost. */
 export const pastAttempt = z.strictObject({
   attempt: z.int(),
+  number: z.int().optional().meta({
+    description: 'Set if its number in the history is lower, because resuming after a wait is no further attempt.',
+  }),
   agent: z.string().meta({ description: 'The instance that ran the attempt.' }),
   started_at: z.string().optional(),
   ended_at: z.string(),
@@ -455,6 +458,9 @@ export const task = z.strictObject({
   suspensions: z.int().optional().meta({
     description:
       'Attempts that ended because the handler was suspended. They are included in `attempt` but are not failures.',
+  }),
+  interruptions: z.int().optional().meta({
+    description: 'Attempts that only reported that its single attempt was interrupted. They are included in `attempt`.',
   }),
   deaths: z.int().optional().meta({
     description:
@@ -594,6 +600,8 @@ export const run = z.strictObject({
   done: z.int(),
   /** How many of them are dead or cancelled, except the skipped ones. */
   failed: z.int(),
+  /** How often one of its dead tasks was replayed, skipped or completed. */
+  repairs: z.int().optional(),
   /** The labels of the run. */
   labels: z.record(z.string(), z.string()),
   budgeted: z.boolean().optional().meta({ description: 'True if the run was submitted with a budget.' }),

@@ -13,6 +13,8 @@ import { pendingTasksOf } from '../../modules/database/outbox/state.js';
 import { type DetailRequest, nextRequest, stepRequest, taskRequests } from '../../modules/views/details/requests.js';
 import type { ExecutionNode } from '../../modules/views/executions/contract.js';
 import { readExecution } from '../../modules/views/executions/read.js';
+import { historyQuery } from '../../modules/views/history/contract.js';
+import { readHistory } from '../../modules/views/history/read.js';
 import { sharingReads } from '../../modules/views/why/read.js';
 import { operations } from '../operations/details.js';
 import { exportedPart } from './dashboard-files.js';
@@ -38,6 +40,7 @@ export async function runFile(stores: StoreReader, id: string, limits = LIMITS):
   // The file is meant to be shared.
   const answers = redactPayload({
     [`/api/v1/tasks/${encodeURIComponent(id)}/execution`]: execution,
+    [`/api/v1/history?id=${encodeURIComponent(id)}`]: await readHistory(stores, historyQuery.parse({ id: execution.root })),
     [`/api/v1/budgets/${encodeURIComponent(execution.root)}`]: await unlessGone(readBudget(stores, execution.root)),
     ...responses.byPath,
   }) as Saved['answers'];

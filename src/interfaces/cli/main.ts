@@ -20,6 +20,7 @@ import { registerDeadLetters } from './commands/dlq/definition.js';
 import { registerDoctor } from './commands/doctor/definition.js';
 import { registerEvents } from './commands/events/definition.js';
 import { registerHealth } from './commands/health/definition.js';
+import { registerHistory } from './commands/history/definition.js';
 import { registerInit } from './commands/init/definition.js';
 import { registerJournal } from './commands/journal/definition.js';
 import { registerLimits } from './commands/limit/definition.js';
@@ -69,6 +70,7 @@ const HELP_GROUPS: Readonly<Record<string, readonly ((program: Command) => void)
     registerNotifications,
     registerTasks,
     registerRuns,
+    registerHistory,
     registerSearch,
     registerApprovals,
     registerAgents,

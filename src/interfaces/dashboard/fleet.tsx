@@ -3,6 +3,7 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { SubscriptionState } from '../../core/messaging/subscriptions/contract.js';
+import { extentText } from '../../core/journal/extent.js';
 import type { Breaker } from '../../core/policies/breakers/contract.js';
 import type { Limit } from '../../core/policies/limits/contract.js';
 import type { Lock } from '../../core/policies/locks/contract.js';
@@ -417,16 +418,16 @@ function Journal() {
       title="Latest manual changes"
       of={items === undefined ? journal : { ...journal, data: { items } }}
       none="No manual changes yet."
-      wide={[4, 5]}
+      wide={[4]}
       head={['Time', 'Actor', 'Action', 'Reason', 'Outcome']}
-      row={({ id, at: when, actor, actor_label: label, action, object, reason, outcome }) => (
+      row={({ id, at: when, actor, actor_label: label, action, object, reason, outcome, details }) => (
         <tr key={id}>
           <td>
             <Ago at={when} />
           </td>
           <td title={actor}>{label ?? actor}</td>
           <td>
-            {action} <span class="mono">{object}</span>
+            {action} <span class="mono">{object}</span> {extentText({ details })}
           </td>
           <td>{reason}</td>
           {/* Stored entries use the internal word. */}

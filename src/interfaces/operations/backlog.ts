@@ -83,7 +83,7 @@ export const runTasksNow = sdkOperation({
   command: 'task run-now',
   summary: 'End the delay of the scheduled and retrying tasks that match a filter',
   input: request,
-  run: (caller, given) => run('backlog.run_now', caller, given, () => runningNow(caller.client.instance)),
+  run: (caller, given) => run('backlog.run_now', caller, given, () => runningNow(caller.client.instance, caller.actor)),
 });
 
 export const operations = [cancelTasks, moveTasks, runTasksNow];

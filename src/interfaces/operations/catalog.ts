@@ -39,7 +39,7 @@ export const FEATURES: readonly Feature[] = [
   {
     tag: 'runs',
     about: 'Tasks that are submitted together and can depend on each other.',
-    files: () => [require('./runs.js'), require('./search.js')],
+    files: () => [require('./runs.js'), require('./history.js'), require('./search.js')],
   },
   {
     tag: 'agents',

@@ -137,7 +137,7 @@ export const listStoredRuns = storeQuery({
   summary: 'List runs, newest first',
   description: 'A standalone task is listed as a run of one task, with its capability.',
   input: z.strictObject({
-    status: many(run.shape.status).meta({ description: 'Only runs with this status; may be repeated.' }),
+    status: many(run.shape.status).meta({ description: 'Only runs with this status; may be repeated. `open` selects all unfinished runs.' }),
     label: many(z.string().min(1).max(321)).meta({
       description: 'Only runs with this label: `name=value`, or `name` for any value. If repeated, all must match.',
     }),
@@ -147,7 +147,8 @@ export const listStoredRuns = storeQuery({
   }),
   output: page('RunPage', listedRun),
   answer: 'A page of runs.',
-  async run(stores, { status: states, label, cursor, ...filter }) {
+  async run(stores, { status, label, cursor, ...filter }) {
+    const states = status?.includes('open') ? [...status, 'running' as const] : status;
     const from = fromCursor('runs', placeOfRun, cursor);
     const { items, next } = await listRuns(stores, { ...filter, states, labels: readLabels(label) }, from);
     return { items, ...(next && { next: toCursor('runs', next) }) };

@@ -118,7 +118,7 @@ export async function moving(
       if (refusal !== undefined) return refusal;
       const body = JSON.stringify({ ...message, capability: to, assigned_to: undefined });
       return async (conditions) => {
-        const answer = await ports.tasks.move({ id, judgedBody, capability: to, body, ...conditions });
+        const answer = await ports.tasks.move({ id, judgedBody, capability: to, body, by, ...conditions });
         if (answer.outcome === 'done') {
           emitter.emit('task.moved', { task: id, capability: to, previous, by });
           await backup?.moved({ ...task, capability: to });
@@ -129,10 +129,10 @@ export async function moving(
   };
 }
 
-export function runningNow({ ports }: CoreInstance): TaskChange {
+export function runningNow({ ports }: CoreInstance, by: string): TaskChange {
   return {
     states: ['scheduled', 'retrying'],
-    plan: async (task) => async (conditions) => outcomeOf(await ports.tasks.runNow(task.id, conditions)),
+    plan: async (task) => async (conditions) => outcomeOf(await ports.tasks.runNow(task.id, conditions, by)),
   };
 }
 

@@ -6,12 +6,15 @@ import { quoteLongNumbers, readJson } from '../../base/json/parse.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { LetterBusy } from '../../core/queue/dead-letters/errors.js';
 import { checkEdit, type Editable, edit, editableOf } from './edit.js';
-import { type LetterDeps, type LetterWithBody, readBodies } from './find.js';
+import { addToJournal, journalSubject, type LetterDeps, type LetterWithBody, readBodies } from './find.js';
 import { readingProblem } from './replay-one.js';
+import type { LetterFilter } from './rules/filter.js';
 
 export interface EditManyOptions {
   /** Returns the new payload. Throws INVALID_INPUT if the change does not apply. */
   readonly change: (opened: Editable) => unknown;
+  /** The filter that has selected the dead letters, for the journal. */
+  readonly filter?: LetterFilter;
   readonly force?: string | undefined;
   readonly isDryRun?: boolean;
   readonly signal?: AbortSignal;
@@ -45,6 +48,15 @@ export async function editMany(
     }
     options.onProgress?.(results.length, letters.length);
   });
+  const edited = results.filter(({ outcome }) => outcome === 'edited').map(({ letter }) => letter);
+  // Each edit has an entry of its own too.
+  if (edited.length > 1 && options.isDryRun !== true)
+    await addToJournal(deps, {
+      action: 'letter.edit',
+      ...journalSubject(edited, { filter: options.filter ?? {} }),
+      reason: options.force,
+      outcome: `${edited.length} edited`,
+    });
   return results;
 }
 

@@ -1,5 +1,5 @@
 // Edits the payload of a dead letter for its next replay. The queued message keeps its original bytes. The edit and the
-// journal record the actor, the time, and the digests before and after.
+// journal record the actor, the time, and the digests before and after. Only the task's history has the changed values.
 
 import jsonPatch from 'fast-json-patch';
 import { InvalidInput, PayloadTooLarge } from '../../base/errors/errors.js';
@@ -14,6 +14,7 @@ import { deadLetterIdOf, parseDeadLetterId } from '../../core/queue/dead-letters
 import { keyOf } from '../../core/queue/dead-letters/store.js';
 import { changesInput } from '../../core/tasks/replay/ancestry.js';
 import { isInScope } from '../../core/tasks/scope.js';
+import { changesBetween } from './rules/changes.js';
 import { addToJournal, type LetterDeps, type LetterWithBody, readBodies, selectLetters } from './find.js';
 import { parametersOf, withInput, withoutLargeInput } from './large-input.js';
 import { noticeOf } from './notice.js';
@@ -212,6 +213,10 @@ export async function edit(deps: LetterDeps, opened: Editable, payload: unknown,
   const became = await deps.letters.edit(keyOf(letter), { body: stored.toString(), edits: lineage }, edits.length);
   if (became === 'gone') throw LetterNotFound(letter.id);
   if (became === 'changed') throw LetterChanged(letter.id);
+  if (letter.task !== undefined) {
+    const changes = changesBetween(opened.payload, payload);
+    await deps.tasks.addAct(letter.task, { act: 'edited', by: deps.actor, reason: force, changes });
+  }
   await addToJournal(deps, {
     action: 'letter.edit',
     object: letter.id,

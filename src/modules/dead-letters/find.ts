@@ -1,5 +1,6 @@
 // Finds, reads and discards dead letters, and declares what all dead-letter operations share.
 
+import { waitForAll } from '../../base/async/wait-for-all.js';
 import type { IncomingMessage } from '../../base/bus/port.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { inBatches } from '../../base/in-batches.js';
@@ -206,10 +207,13 @@ export async function discardLetters(
       const chosen = page.slice(0, left);
       left -= chosen.length;
       const was = await letters.settle(chosen.map(keyOf), 'discarded');
-      for (const letter of chosen.filter((_, i) => was[i])) {
+      const discarded = chosen.filter((_, i) => was[i]);
+      for (const letter of discarded) {
         settled.push(messageKeyOf(letter));
         emitter.emit('letter.discarded', { letter: letter.id, capability: letter.capability, reason });
       }
+      const act = { act: 'discarded', by: deps.actor, reason } as const;
+      await waitForAll(discarded.flatMap(({ task }) => (task === undefined ? [] : [deps.tasks.addAct(task, act)])));
       if (left <= 0) break;
     }
   } finally {
@@ -217,18 +221,22 @@ export async function discardLetters(
     const ids = settled.map(({ id }) => id);
     await addToJournal(deps, {
       action: 'letter.discard',
-      object: journalObject(ids),
+      ...journalSubject(ids, { filter }),
       reason,
       outcome: `${ids.length} discarded`,
-      details: { ids: ids.slice(0, MAX_JOURNAL_IDS), ...(ids.length > MAX_JOURNAL_IDS && { filter }) },
     });
   }
   await removeMessages(deps, settled);
   return { discarded: settled.map(({ id }) => id) };
 }
 
-export function journalObject(ids: readonly string[]): string {
-  return ids.length === 1 ? ids[0]! : `${ids.length} letters`;
+/** How the journal names the dead letters of one action. */
+export function journalSubject(
+  ids: readonly string[],
+  details: { readonly filter: LetterFilter; readonly to?: unknown },
+): Pick<NewJournalEntry, 'object' | 'details'> {
+  const object = ids.length === 1 ? ids[0]! : `${ids.length} letters`;
+  return { object, details: { ...details, ids: ids.slice(0, MAX_JOURNAL_IDS) } };
 }
 
 export async function addToJournal(

@@ -36,6 +36,7 @@ import { type ReplyRequest, replyRequestOf } from '../../core/queue/replies/requ
 import { prepareForeign } from '../../core/queue/submit/prepare.js';
 import type { UniqueClaim } from '../../core/queue/submit/store.js';
 import { claimOf } from '../../core/queue/submit/unique.js';
+import type { Act } from '../../core/queue/task/acts.js';
 import { placeOf } from '../../core/queue/task/lineage.js';
 import type { Origin } from '../../core/queue/task/origin.js';
 import { retiredText } from '../../core/queue/task/rules/of-workflow.js';
@@ -71,10 +72,12 @@ export async function replayOne(
   ancestry: Ancestry,
   planned: PlannedLetter,
   { to = {}, isForcedByName = false }: PlanOptions,
+  about: Pick<Act, 'reason' | 'among'> = {},
 ): Promise<ReplayResult> {
   const { id, position } = workOf(planned);
   const isChecked = id !== '' && !planned.isObsolete && !isForcedByName;
-  const attempt = (premises: Redrive['premises']) => carryOut(deps, planned, to, premises);
+  const act = { ...about, by: deps.actor, to: to.capability ?? to.agent };
+  const attempt = (premises: Redrive['premises']) => carryOut(deps, planned, to, { premises, act });
   // Only a premise can change.
   if (!isChecked) return (await attempt(undefined)) as ReplayResult;
   const replay = await replayIfWanted({ ancestry, clock: deps.clock }, id, position, attempt);
@@ -94,20 +97,31 @@ function workOf({ letter, body }: PlannedLetter): { id: string; position: TreePo
   return { id: letter.message_id ?? '', position: { ancestors: [parent] } };
 }
 
+type Terms = Pick<Redrive, 'premises' | 'act'>;
+
+/** A redrive records itself. Work that was stored again gets the act afterwards, a run in its first task. */
+async function withAct(deps: LetterDeps, result: ReplayResult, act: Omit<Act, 'act'>): Promise<ReplayResult> {
+  if (result.outcome !== 'done' || result.task === undefined) return result;
+  const [first = result.task] = await deps.tasks.runTasks(result.task);
+  await deps.tasks.addAct(first, { act: 'replayed', ...act });
+  return result;
+}
+
 async function carryOut(
   deps: LetterDeps,
   planned: PlannedLetter,
   to: Destination,
-  premises: Redrive['premises'],
+  terms: Terms,
 ): Promise<ReplayResult | 'changed'> {
   const { deed, says, refusal } = planned;
   try {
     if (deed === 'refuse') return refused((refusal ?? 'refused').toUpperCase(), says, planned.isObsolete);
     const body = planned.body!;
-    if (deed === 'resend') return await resend(deps, planned, body, to);
+    const act = { ...terms.act, letter: planned.letter.id };
+    if (deed === 'resend') return await withAct(deps, await resend(deps, planned, body, to), act);
     const result = await (deed === 'redrive'
-      ? redrive(deps, planned, to, premises)
-      : resubmit(deps, planned, body, to));
+      ? redrive(deps, planned, to, terms)
+      : withAct(deps, await resubmit(deps, planned, body, to), act));
     if (result === 'changed') return result;
     const root = planned.letter.root ?? splitTaskId(planned.letter.task!).run;
     const schedule = scheduleOfTask(root);
@@ -127,7 +141,7 @@ async function redrive(
   deps: LetterDeps,
   planned: PlannedLetter,
   to: Destination,
-  premises: Redrive['premises'],
+  terms: Terms,
 ): Promise<ReplayResult | 'changed'> {
   const { letter, body, isEdited, liftsDeadline, needsApproval } = planned;
   const task = letter.task!;
@@ -146,7 +160,7 @@ async function redrive(
     ...(changed === undefined ? {} : { body: changed.toString() }),
     capability: to.capability,
     needsApproval,
-    premises,
+    ...terms,
     ...(unique === undefined ? {} : { unique }),
     // A task that is moved to another capability is no longer bound to an agent of the old one.
     ...(to.agent !== undefined ? { assignedTo: to.agent } : to.capability !== undefined ? { assignedTo: null } : {}),

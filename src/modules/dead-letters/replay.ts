@@ -16,7 +16,7 @@ import { type CanaryEnd, type EventEnds, judgeCanary, type ReplayedLetter } from
 import type { replayed } from './contract.js';
 import {
   addToJournal,
-  journalObject,
+  journalSubject,
   type LetterDeps,
   type MessageKey,
   messageKeyOf,
@@ -127,11 +127,8 @@ export class Replay {
     this.#refused.push(...(await retiredAmong(this.#deps, this.#options.filter, chosen)));
     this.#of = chosen.length + this.#refused.length;
     if (chosen.length === 0) return this.#report(this.#of, began);
-    const about = {
-      object: journalObject(chosen.map(({ id }) => id)),
-      reason: force,
-      details: { filter: this.#options.filter, to },
-    };
+    const ids = chosen.map(({ id }) => id);
+    const about = { ...journalSubject(ids, { filter: this.#options.filter, to }), reason: force };
     // Written first, so that the journal records the actor even if this process is killed.
     await addToJournal(this.#deps, { action: 'letter.replay', ...about, outcome: 'begun' });
     const outcome = await this.#replay(chosen, awaited, Math.min(canary, chosen.length));
@@ -291,7 +288,8 @@ export class Replay {
         await this.#pace();
         if (this.#aborted) return;
         const { letter } = one;
-        const answer = await replayOne(this.#deps, this.#ancestry, one, planning(this.#options));
+        const about = { reason: this.#options.force, among: this.#of > 1 ? this.#of : undefined };
+        const answer = await replayOne(this.#deps, this.#ancestry, one, planning(this.#options), about);
         if (answer.outcome === 'done') {
           this.#done += 1;
           if (one.needsApproval) this.#awaitingApproval += 1;

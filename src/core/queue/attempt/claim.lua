@@ -70,13 +70,8 @@ local function take_abandoned(id, task, redelivered, attempt, copy)
   redis.call('SREM', KEY.held(task.holder), id)
   drop_timeout(id, task.timeout, task.deadline_at)
   redis.call('HINCRBY', KEY.task(id), TASK.lost_attempts, 1)
-  add_to_history(
-    id,
-    task.attempt,
-    task.holder,
-    task.started_at,
-    '{"code":"AGENT_LOST","message":"It was delivered again: its agent gave it up without a report."}'
-  )
+  local err = '{"code":"AGENT_LOST","message":"It was delivered again: its agent gave it up without a report."}'
+  add_attempt(id, task, err)
   task.state = 'ready'
   return true
 end

@@ -62,13 +62,7 @@ for _, id in ipairs(ids) do
     local advice = policies.lost(id, task, ids, lost, is_last)
     task.lost_attempts = lost
     redis.call('HSET', key, TASK.lost_attempts, lost)
-    add_to_history(
-      id,
-      task.attempt,
-      holder,
-      task.started_at,
-      '{"code":"AGENT_LOST","message":"Its agent vanished while running it."}'
-    )
+    add_attempt(id, task, '{"code":"AGENT_LOST","message":"Its agent vanished while running it."}')
     if is_last then
       local fact = lost .. ' agents vanished while running it, the last was ' .. holder .. '.'
       local err = '{"code":"AGENTS_LOST","message":"' .. fact .. advice .. '"}'

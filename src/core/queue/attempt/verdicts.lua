@@ -16,7 +16,7 @@ local function count_failure(settlement, task)
     redis.call('HSET', key, TASK.max_attempts, task.max_attempts)
   end
   redis.call('HINCRBY', key, TASK.failed_attempts, 1)
-  add_to_history(settlement.id, task.attempt, task.holder, task.started_at, settlement.error)
+  add_attempt(settlement.id, task, settlement.error)
 end
 
 -- Lets the handler of a task with a single attempt run again, unless an earlier run was interrupted
@@ -31,6 +31,10 @@ local verdicts = {}
 function verdicts.die(settlement, task, changes)
   if settlement.is_unstarted then end_attempt(settlement, task, false) end
   allow_rerun(settlement)
+  -- An earlier run was interrupted, so this attempt has not started the handler, and only reports that.
+  if redis.call('HEXISTS', KEY.once(settlement.id), '#begun') == 1 then
+    task.interruptions = redis.call('HINCRBY', KEY.task(settlement.id), TASK.interruptions, 1)
+  end
   count_failure(settlement, task)
   if settlement.reason == 'deadline' then cancel_descendants(settlement.id, task, BY_DEADLINE) end
   end_task(settlement.id, 'dead', settlement.reason, nil, settlement.error, changes.parents, task)
@@ -52,7 +56,7 @@ function verdicts.put_off(settlement, task, changes)
   if settlement.is_rate_limited or settlement.is_held then allow_rerun(settlement) end
   if settlement.is_rate_limited then redis.call('HINCRBY', KEY.task(id), TASK.rate_limited, 1) end
   if settlement.outage then
-    add_to_history(id, task.attempt, task.holder, task.started_at, settlement.error)
+    add_attempt(id, task, settlement.error)
     lazy.agents.record_failure(id, task)
   end
   redis.call('ZADD', KEY.timers, digits(now + delay_ms), id)

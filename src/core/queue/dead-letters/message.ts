@@ -11,6 +11,7 @@ import { PRIORITIES } from '../../../base/priority.js';
 import type { Clock, Names } from '../../../base/time/clock.js';
 import { addRefusalSpan } from '../../spans.js';
 import { type PastAttempt, pastAttempt, type Task, type TaskReason } from '../../tasks/contract.js';
+import { attemptsBegun } from '../../tasks/rules/attempt-count.js';
 import { forwardedRequest } from '../replies/request.js';
 
 type Headers = Record<string, HeaderValue>;
@@ -173,7 +174,7 @@ export function deadLetterMessage(prefix: string, { task, body, history, death, 
     'x-muster-death': death,
     'x-muster-reason': task.reason ?? 'unknown',
     'x-muster-error-code': cut(error.code, CODE_BYTES),
-    'x-muster-attempts': task.attempt,
+    'x-muster-attempts': attemptsBegun(task),
     ...(task.agent === undefined ? {} : { 'x-muster-agent': task.agent }),
     ...(version === undefined ? {} : { 'x-muster-agent-version': cut(version, 64) }),
     'x-muster-submitted-at': task.submitted_at,

@@ -3,6 +3,7 @@
 import { loadScript, type Reply } from '../../../base/redis/script.js';
 import { unlessArchived } from '../../ports/archive/refusal.js';
 import { span } from '../submit/arguments.js';
+import { actArgument } from '../task/acts.js';
 import { readyTasks } from '../task/answers.js';
 import type { TaskConnection } from '../task/connection.js';
 import type { DeadTaskStore, RedriveAnswer } from './task-store.js';
@@ -10,13 +11,15 @@ import type { DeadTaskStore, RedriveAnswer } from './task-store.js';
 const FOLDER = 'core/queue/dead-letters';
 const scripts = {
   redrive: loadScript(FOLDER, 'redrive'),
+  addAct: loadScript('core/queue/task', 'add-act'),
   retire: loadScript(FOLDER, 'retire'),
   deleteRejected: loadScript(FOLDER, 'delete-rejected'),
   reserveDeadLetters: loadScript(FOLDER, 'reserve-dead-letters'),
   markDeadLettersPublished: loadScript(FOLDER, 'dead-letters-published'),
 };
 
-export function redisDeadTasks({ execute }: TaskConnection, hasPostgres: boolean) {
+export function redisDeadTasks({ execute, batched }: TaskConnection, hasPostgres: boolean) {
+  const addAct = batched(scripts.addAct);
   return {
     async redrive(redrive) {
       const { id, death, body, capability, assignedTo, unique, needsApproval, premises = [] } = redrive;
@@ -31,8 +34,13 @@ export function redisDeadTasks({ execute }: TaskConnection, hasPostgres: boolean
         ...key,
         needsApproval ? 1 : '',
         JSON.stringify(premises),
+        actArgument({ act: 'replayed', ...redrive.act }),
       ]);
       return redriveAnswer(unlessArchived(reply) as Reply[]);
+    },
+
+    async addAct(id, act) {
+      return { outcome: (await addAct([id, actArgument(act)])) as 'added' | 'unknown' };
     },
 
     async retire(id, workflow) {

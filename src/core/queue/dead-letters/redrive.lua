@@ -10,6 +10,7 @@
 --   unique, span: as in accept.lua | '' the key in its record, if any
 --   needs_approval: 1 if it must be approved before it starts | ''
 --   premises: JSON, see Premise in store-types.ts
+--   act: JSON for its history | ''
 -- Reply:
 --   {"redriven", {the task, if it is now ready}}
 --   {"more"}: call again, because some dependents are not revived yet
@@ -29,7 +30,7 @@
 -- @include core/queue/task/class
 -- @include reopen
 
-local id, death, body, capability, agent, unique, span, needs_approval, premises = unpack(ARGV, 4, 12)
+local id, death, body, capability, agent, unique, span, needs_approval, premises, act = unpack(ARGV, 4, 13)
 if is_archived(id) then return { 'archived', id } end
 local key = KEY.task(id)
 local task = read_task(id)
@@ -72,6 +73,7 @@ local refusal = refusal_to_reopen(id, task)
 if refusal then return refusal end
 
 if not reopen_dead(id, task) then return { 'more' } end
+add_act(id, act)
 redis.call(
   'HDEL',
   key,

@@ -105,6 +105,9 @@ local function reopen_dead(id, task, keeps_grace)
     return false
   end
   if not keeps_grace then lazy.grace.finish(id, task.order_key) end
+  local outcome = redis.call('GET', KEY.outcome(id)) or '{}'
+  append_to_history(id, '{"at":' .. task.finished_at .. ',"act":"died","outcome":' .. outcome .. '}')
+  if task.in_run then redis.call('HINCRBY', KEY.run(run), RUN.repairs, 1) end
   reopen(id, task.in_run, task.deadline_at, task.root)
   redis.call('ZREM', KEY.burying, id)
   -- In the same script. Otherwise a caller killed now would leave a dead letter that could be redriven again.

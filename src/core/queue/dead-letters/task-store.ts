@@ -1,6 +1,7 @@
 // The part of the task store for dead tasks.
 
 import type { UniqueClaim } from '../submit/store.js';
+import type { Act } from '../task/acts.js';
 import type { ReadyTask } from '../task/store-types.js';
 
 /** A dead task to make ready again, with optional edits. */
@@ -19,6 +20,8 @@ export interface Redrive {
   readonly unique?: Omit<UniqueClaim, 'debounce'>;
   /** The redrive takes place only if those of these tasks that are stored are still as described. */
   readonly premises?: readonly Premise[] | undefined;
+  /** Who replays the task, and why. */
+  readonly act?: Omit<Act, 'act'> | undefined;
 }
 
 /** What the decision to replay has assumed about a task above the dead one. */
@@ -75,6 +78,8 @@ export interface DeadTaskStore {
    * In a race with a redrive, exactly one succeeds. Idempotent. reserveDeadLetters() then returns the task once more.
    */
   retire(id: string, workflow: string): Promise<RetireAnswer>;
+  /** Records an act on the dead letter of a task in its history. */
+  addAct(id: string, act: Act): Promise<{ readonly outcome: 'added' | 'unknown' }>;
   /** Deletes a standalone task that is retired under its own id: a rejected row of the outbox. Resolves to whether it did. */
   deleteRejected(id: string): Promise<boolean>;
   /**

@@ -444,14 +444,4 @@ local function drop_timeout(id, timeout, deadline)
   end
 end
 
--- Adds a failed or lost attempt to its task's history, which keeps the last 20. `err`: JSON.
-local function add_to_history(id, attempt, holder, started_at, err)
-  local key = KEY.history(id)
-  local began = started_at and (',"began":' .. started_at) or ''
-  redis.call(
-    'RPUSH',
-    key,
-    '{"attempt":' .. attempt .. ',"agent":"' .. holder .. '"' .. began .. ',"at":' .. NOW .. ',"error":' .. err .. '}'
-  )
-  redis.call('LTRIM', key, -20, -1)
-end
+-- @include history

@@ -3,6 +3,7 @@
 
 import type { AttemptTrace } from '../../spans.js';
 import type { PastAttempt, Run, Task, TaskOutcome, TaskState } from '../../tasks/contract.js';
+import type { TaskLog } from './acts.js';
 
 /** A task's place among the unfinished tasks of its order key. */
 export interface OrderPlace {
@@ -57,9 +58,11 @@ export interface TreeTaskDetails {
   readonly awaitsBudget: boolean;
   /** The keys of its first 1,000 dependencies. */
   readonly after: readonly string[];
-  /** The number of its failed and lost attempts. */
-  readonly failures: number;
-  /** The last 20 of them. */
+  /** The number of its attempts; see attemptsBegun(). */
+  readonly attempts: number;
+  /** How often it has died, except with a dependency. */
+  readonly deaths: number;
+  /** The last 20 that failed or were lost. */
   readonly past: readonly PastAttemptTimes[];
   /** Set if it is dead, cancelled or retrying. */
   readonly error: Task['error'];
@@ -67,6 +70,8 @@ export interface TreeTaskDetails {
 
 export interface PastAttemptTimes {
   readonly attempt: number;
+  /** See PastAttempt. */
+  readonly number?: number | undefined;
   readonly began?: number | undefined;
   readonly at: number;
 }
@@ -119,7 +124,7 @@ export interface TaskLookup {
   findWithBody(id: string, body: string): Promise<Task | undefined>;
   findRun(id: string): Promise<Run | undefined>;
   /** Those of these tasks that are stored, in any order and of any tree. */
-  findTreeTasks(ids: readonly string[]): Promise<readonly TreeTask[]>;
+  findTreeTasks(ids: readonly string[], withDetails?: boolean): Promise<readonly TreeTask[]>;
   /** The stored task into which the submission with this id was merged. See SubmitContext.mergeDigest. */
   survivorOf(id: string): Promise<string | undefined>;
   /** Which of these tasks are not stored. */
@@ -128,6 +133,8 @@ export interface TaskLookup {
   body(id: string): Promise<string | undefined>;
   /** The last 20 failed or lost attempts, oldest first. */
   history(id: string): Promise<readonly PastAttempt[]>;
+  /** Those attempts, and the acts on the task. */
+  log(id: string): Promise<TaskLog>;
   /** The outcomes of the task's dependencies, by key. Only completed tasks have an output. */
   dependencies(id: string): Promise<Readonly<Record<string, TaskOutcome>>>;
   attemptTrace(id: string): Promise<AttemptTrace>;

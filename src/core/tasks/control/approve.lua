@@ -7,6 +7,7 @@
 --   fields: further fields of the stored answer, as a JSON fragment with a leading comma | ''
 --   question, risk: JSON. Only an approval with this question and risk is answered | '': any
 --   decision: JSON for the journal | ''
+--   act: JSON for its history | ''
 --   by_agent: 1 if the caller is an agent, which cannot admit an untrusted task | absent
 -- Reply: "approved" | "refused" | "not_waiting" | "unknown", {the task, if it is now ready}, capability,
 --   {key and JSON of the answer to the handler}
@@ -18,7 +19,7 @@
 -- @include open-approvals
 -- @include core/queue/task/run-indexes
 
-local id, asked_key, refuses, fields, shown_question, shown_risk, decision, by_agent = unpack(ARGV, 4, 11)
+local id, asked_key, refuses, fields, shown_question, shown_risk, decision, act, by_agent = unpack(ARGV, 4, 12)
 local task = HMGET(KEY.task(id), TASK.state, TASK.capability, TASK.approval, TASK.in_run)
 if not task.state or is_open(id) then return { 'unknown', {}, '', {} } end
 local ready = {}
@@ -81,6 +82,7 @@ if task.state ~= 'blocked' then
     local asked = ',"asked":{"question":' .. meant[1].question .. ',"risk":' .. meant[1].risk .. '}'
     local answer = '{"at":' .. NOW .. fields .. asked .. '}'
     record_decision(decision, ',"key":' .. cjson.encode(key) .. asked)
+    add_act(id, act, ',"key":' .. cjson.encode(key))
     -- Refusals use a separate key, because any value under '#approval:' is an approval.
     redis.call('HSET', effects, (refuses == '1' and '#refusal:' or '#approval:') .. key, answer)
     redis.call('HDEL', effects, '#question:' .. key, '#risk:' .. key, '#schema:' .. key)
@@ -108,6 +110,7 @@ then
   return { 'not_waiting', {}, task.capability, {} }
 end
 record_decision(decision)
+add_act(id, act)
 note_question(id, '#approval')
 stop_asking(id, task.approval)
 if redis.call('SCARD', open) == 0 then unblock(id, ready) end

@@ -4,7 +4,7 @@
 -- every version compare a message.
 --
 -- The arguments of each call (calls.lua): id, the body that the caller has judged, the new capability, the new body,
---   and `states` and `seen` of as-selected.lua
+--   `states` and `seen` of as-selected.lua, and JSON of the act for its history
 -- Its reply: {"done", {tasks that are now ready}} | {"changed"}; see BacklogAnswer
 
 -- @include core/queue/task/prelude
@@ -14,7 +14,7 @@
 local budget = BUDGET
 
 local function move(given)
-  local id, judged_body, capability, body, states, seen = unpack(given)
+  local id, judged_body, capability, body, states, seen, act = unpack(given)
   local key, task = KEY.task(id), read_task(id)
   local state = task.state
   if not state or is_open(id) or task.finished_at or (tonumber(task.attempt) or 0) > 0 then return { 'changed' } end
@@ -31,6 +31,7 @@ local function move(given)
   if task.locks then lazy.task_locks.leave_all(id, task) end
   if task.release then lazy.pins.set(id, task, nil) end
 
+  add_act(id, act, ',"from":"' .. task.capability .. '"')
   local moved_from = (task.moved_from and task.moved_from .. ' ' or '') .. task.capability
   redis.call('HSET', key, TASK.capability, capability, TASK.moved_from, moved_from)
   redis.call('HINCRBY', key, TASK.deaths, 1)

@@ -1,9 +1,10 @@
 // The Redis implementation of store.ts.
 
-import type { PriorityClass } from '../../../base/priority.js';
+import { PRIORITIES, type PriorityClass } from '../../../base/priority.js';
 import { jsonForLua, loadScript, type Reply } from '../../../base/redis/script.js';
 import { unlessArchived } from '../../ports/archive/refusal.js';
 import { asSelected, markOf } from '../../queue/graph/cancellation/redis.js';
+import { actArgument, actOfDecision } from '../../queue/task/acts.js';
 import { type Released, readyTasks, releasedTasks } from '../../queue/task/answers.js';
 import type { TaskConnection } from '../../queue/task/connection.js';
 import { answerFields } from '../rules/approvals.js';
@@ -29,26 +30,30 @@ export function redisControl({ execute, batched }: TaskConnection): TaskControlS
   const runNow = batched(scripts.runNow);
 
   return {
-    async setPriority(id, priority) {
-      return priorityAnswer(await execute(scripts.setPriority, [id, priority]));
+    async setPriority(id, priority, by) {
+      const act = actArgument({ act: 'reprioritized', by, to: PRIORITIES[priority] });
+      return priorityAnswer(await execute(scripts.setPriority, [id, priority, act]));
     },
 
-    async move({ id, judgedBody, capability, body, ...conditions }) {
-      return backlogAnswer(await move([id, judgedBody, capability, body, ...asSelected(conditions)]));
+    async move({ id, judgedBody, capability, body, by, ...conditions }) {
+      const act = actArgument({ act: 'moved', by, to: capability });
+      return backlogAnswer(await move([id, judgedBody, capability, body, ...asSelected(conditions), act]));
     },
 
-    async runNow(id, conditions = {}) {
-      return backlogAnswer(await runNow([id, ...asSelected(conditions)]));
+    async runNow(id, conditions = {}, by = undefined) {
+      return backlogAnswer(await runNow([id, ...asSelected(conditions), actArgument({ act: 'hastened', by })]));
     },
 
     async resolve({ id, outcome, decision, by }) {
-      const reply = await execute(scripts.resolve, [id, jsonForLua(outcome), JSON.stringify(decision) ?? '', by]);
+      const args = [id, jsonForLua(outcome), JSON.stringify(decision) ?? '', by, actArgument(actOfDecision(decision))];
+      const reply = await execute(scripts.resolve, args);
       return resolveAnswer(unlessArchived(reply) as Reply[]);
     },
 
     async approve(id, given = {}) {
       const shown = [given.question, given.risk, given.decision].map((value) => JSON.stringify(value) ?? '');
-      const args = [id, given.key ?? '', given.refuse === true ? 1 : 0, answerFields(given), ...shown];
+      const act = actArgument(actOfDecision(given.decision));
+      const args = [id, given.key ?? '', given.refuse === true ? 1 : 0, answerFields(given), ...shown, act];
       if (given.isByAgent === true) args.push(1);
       return approvalAnswered(await execute(scripts.approve, args));
     },

@@ -9,6 +9,7 @@
 --   outcome: JSON, see fixed-outcome.lua
 --   decision: JSON for the journal | ''
 --   requester: for the mark of its descendants
+--   act: JSON for its history | ''
 -- Reply; see ResolveAnswer in store.ts:
 --   {"resolved", previous state, {root, mark} | {} if no mark was stored, {tasks that are now ready},
 --     {tasks that ended}, 1 if more dependents must be released | 0}
@@ -23,7 +24,7 @@
 -- @include core/queue/graph/finish-task
 -- @include core/queue/dead-letters/reopen
 
-local id, outcome_json, decision, requester = unpack(ARGV, 4, 7)
+local id, outcome_json, decision, requester, act = unpack(ARGV, 4, 8)
 if is_archived(id) then return { 'archived', id } end
 local task, outcome = read_task(id), cjson.decode(outcome_json)
 local state = task.state
@@ -49,6 +50,7 @@ if state == 'dead' then
   store_waiting(id, 'blocked')
 end
 record_decision(decision)
+add_act(id, act)
 
 local has_handler = state == 'running' or state ~= 'dead' and task.resident ~= nil
 local is_stopping = has_handler and lazy.grace.begin(id, task, true)

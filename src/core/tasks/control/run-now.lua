@@ -1,6 +1,6 @@
 -- Ends the delay of a scheduled or retrying task. Limits, locks and gates still apply.
 --
--- The arguments of each call (calls.lua): id, and `states` and `seen` of as-selected.lua
+-- The arguments of each call (calls.lua): id, `states` and `seen` of as-selected.lua, and JSON of the act for its history
 -- Its reply: {"done", {tasks that are now ready}} | {"changed"}; see BacklogAnswer
 
 -- @include core/queue/task/prelude
@@ -17,11 +17,12 @@ local function advance_expiry(id, task)
 end
 
 local function run_now(given)
-  local id, states, seen = unpack(given)
+  local id, states, seen, act = unpack(given)
   local task = read_task(id)
   if task.state ~= 'scheduled' and task.state ~= 'retrying' or is_open(id) then return { 'changed' } end
   if not is_as_selected(task, states, seen) then return { 'changed' } end
   if task.not_before and can_expire(task) then advance_expiry(id, task) end
+  add_act(id, act)
   redis.call('ZREM', KEY.timers, id)
   redis.call('HDEL', KEY.task(id), TASK.not_before)
 

@@ -2,7 +2,7 @@
 --
 -- A message cannot be taken out of RabbitMQ. A task that has one gets another, and claim.lua drops the old one.
 --
--- ARGV[4..]: id, class
+-- ARGV[4..]: id, class, JSON of the act for its history
 -- Reply:
 --   {"set", previous class, capability, {tasks that are now ready}}
 --   {"run", previous class of the run | ''}: the id is that of a run, and tasks that are added to it get the class
@@ -12,7 +12,7 @@
 -- @include core/queue/task/prelude
 -- @include core/queue/task/class
 
-local id, class = unpack(ARGV, 4, 5)
+local id, class, act = unpack(ARGV, 4, 6)
 local key, task = KEY.task(id), read_task(id)
 if not task.state then
   local run = HMGET(KEY.run(id), RUN.state, RUN.priority, RUN.replaced_by)
@@ -31,6 +31,7 @@ local follows_run = is_of_run and can_reopen(state, task.reason)
 if state == 'running' or is_final(state) and not follows_run then return { 'refused', state } end
 if task.replay_priority then redis.call('HDEL', key, TASK.replay_priority) end
 if class == previous then return { 'set', tonumber(previous), task.capability, {} } end
+add_act(id, act, ',"from":"P' .. previous .. '"')
 
 local function change_class()
   store_class(id, task, class)

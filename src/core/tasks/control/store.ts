@@ -11,6 +11,7 @@ export interface TaskMove extends AsSelected {
   readonly judgedBody: string;
   readonly capability: string;
   readonly body: string;
+  readonly by?: string;
 }
 
 export interface BacklogAnswer {
@@ -74,11 +75,11 @@ export type ResolveAnswer =
 /** Changes an unfinished task from outside its handler. */
 export interface TaskControlStore {
   /** Moves a waiting task to another class. It keeps its age, and its earlier messages become obsolete. */
-  setPriority(id: string, priority: PriorityClass): Promise<PriorityAnswer>;
+  setPriority(id: string, priority: PriorityClass, by?: string): Promise<PriorityAnswer>;
   /** Moves a task that has never started to a capability, for any agent. Its earlier messages become obsolete. */
   move(request: TaskMove): Promise<BacklogAnswer>;
   /** Ends the delay of a scheduled or retrying task. */
-  runNow(id: string, conditions?: AsSelected): Promise<BacklogAnswer>;
+  runNow(id: string, conditions?: AsSelected, by?: string): Promise<BacklogAnswer>;
   /**
    * Ends an unfinished or dead task so that its dependents start, and revives those that failed with it. A task that
    * waits for dependencies ends once they let it pass.

@@ -23,9 +23,9 @@ for i = 5, #ARGV do
   local state = values[1]
   local after = string.find(id, '.', 1, true) and redis.call('LRANGE', KEY.after(id), 0, 999) or {}
   local is_first_try = state == 'completed' and values[2] == '1'
-  local past = is_first_try and {} or redis.call('LRANGE', KEY.history(id), 0, -1)
-  for n, entry in ipairs(past) do
-    past[n] = string.match(entry, '^.-"at":%d+') .. '}'
+  local past = {}
+  for _, entry in ipairs(is_first_try and {} or redis.call('LRANGE', KEY.history(id), 0, -1)) do
+    if is_attempt(entry) then past[#past + 1] = string.match(entry, '^.-"at":%d+') .. '}' end
   end
   tasks[i - 4] = {
     values,

@@ -9,6 +9,7 @@ import { viewUses } from '../../policies/limits/uses.js';
 import type { RunningAttempt } from '../../queue/attempt/store.js';
 import { isConfirmed } from '../../queue/deliver/rules/outbox.js';
 import { readTags } from '../../queue/routing/names.js';
+import type { StoredAct, TaskLog } from '../../queue/task/acts.js';
 import { pathOf, rootOfTask } from '../../queue/task/lineage.js';
 import type { PastAttemptTimes, RunCursor, StoredHandoff, TreeTask, TreeTaskDetails } from '../../queue/task/lookup.js';
 import { levelOfTask } from '../../queue/task/rules/level.js';
@@ -17,6 +18,7 @@ import { splitLines } from '../../queue/task/rules/tool-errors.js';
 import type { Overdue } from '../../queue/timers/store.js';
 import type { FailureRule, Labels, PastAttempt, Run, Task, TaskOutcome, TaskState } from '../contract.js';
 import { isSkipped } from '../contract.js';
+import { attemptsBegun, deathsOf, repairsOf } from '../rules/attempt-count.js';
 import type { ListedRun, PageFilter, RunFilter } from './store.js';
 
 type TaskFields = Values<typeof TASK>;
@@ -70,6 +72,7 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     outage: fields.outage,
     waits_for_breaker: fields.waits_for_breaker,
     suspensions: fields.suspensions,
+    interruptions: fields.interruptions,
     deaths: latestDeath(fields),
     moved_from: fields.moved_from?.split(' '),
     retired_by: fields.retired_by,
@@ -204,7 +207,15 @@ export function toTreeDetails(
     gate: gateOf(fields),
     awaitsBudget: state === 'suspended' && fields.awaits_budget === true,
     after,
-    failures: (fields.failed_attempts ?? 0) + (fields.lost_attempts ?? 0),
+    attempts: attemptsBegun({
+      status: state as TaskState,
+      attempt: fields.attempt ?? 0,
+      suspensions: fields.suspensions,
+      interruptions: fields.interruptions,
+      started_at: fields.started_at,
+      suspended_at: fields.suspended_at,
+    }),
+    deaths: deathsOf({ deaths: fields.deaths, moved_from: fields.moved_from?.split(' ') }),
     past,
     error: ended ? (JSON.parse(outcome) as TaskOutcome).error : lastError,
   };
@@ -223,12 +234,26 @@ export function toDependency(entry: string): Task['after'][number] {
   return { task: entry.slice(2), on_failure: RULES[entry[0]!]! };
 }
 
-/** Reads a past attempt as the scripts store it. */
-export function toPastAttempt(text: string): PastAttempt {
-  const { attempt, agent, began, at, error } = JSON.parse(text) as StoredAttempt;
-  const started = began === undefined ? {} : { started_at: new Date(began).toISOString() };
-  return { attempt, agent, ...started, ended_at: new Date(at).toISOString(), error };
+/** Reads the history of a task as history.lua stores it. */
+export function toTaskLog(entries: readonly string[]): TaskLog {
+  return entries.map((text) => {
+    const entry = JSON.parse(text) as StoredAttempt | StoredAct;
+    if ('act' in entry) return entry;
+    const { attempt, number, agent, began, at, error } = entry;
+    const started = began === undefined ? {} : { started_at: iso(began)! };
+    return { attempt, ...(number !== undefined && { number }), agent, ...started, ended_at: iso(at)!, error };
+  });
 }
+
+export const toPastAttempts = (entries: readonly string[]): PastAttempt[] =>
+  toTaskLog(entries).filter((entry): entry is PastAttempt => !('act' in entry));
+
+export const timesOfAttempt = ({ attempt, number, began, at }: PastAttemptTimes): PastAttemptTimes => ({
+  attempt,
+  number,
+  began,
+  at,
+});
 
 export function toRun(id: string, run: Values<typeof RUN>): Run {
   return {
@@ -242,6 +267,7 @@ export function toRun(id: string, run: Values<typeof RUN>): Run {
     total: run.total!,
     done: run.done!,
     failed: run.failed!,
+    ...(run.repairs !== undefined && { repairs: run.repairs }),
     labels: (run.labels ?? {}) as Run['labels'],
     ...(run.budgeted === true && { budgeted: true }),
     submitted_at: iso(run.submitted_at)!,
@@ -355,17 +381,20 @@ export const isNewer = (one: RunCursor, other: RunCursor): boolean =>
 
 /** A standalone task, shown as a run of one task. What a child inherits does not describe its run. */
 export function runOfOne(
-  task: Pick<Task, 'id' | 'status' | 'reason' | 'submitted_at' | 'finished_at' | 'parent' | 'labels' | 'budgeted'>,
+  task: Pick<Task, 'id' | 'status' | 'reason' | 'submitted_at' | 'finished_at' | 'parent' | 'labels' | 'budgeted'> &
+    Pick<Task, 'deaths' | 'moved_from'>,
 ): Run {
   const { labels = {}, budgeted } = task.parent === undefined ? task : {};
   const final = task.finished_at !== undefined;
   const completed = task.status === 'completed' || isSkipped(task);
+  const repairs = repairsOf(task);
   return {
     id: task.id,
     status: !final ? 'running' : completed ? 'completed' : 'failed',
     total: 1,
     done: final ? 1 : 0,
     failed: final && !completed ? 1 : 0,
+    ...(repairs > 0 && { repairs }),
     labels,
     ...(budgeted === true && { budgeted }),
     submitted_at: task.submitted_at,

@@ -40,8 +40,9 @@ import {
   toDependency,
   toHandoffs,
   toOverdue,
-  toPastAttempt,
+  toPastAttempts,
   toRun,
+  toTaskLog,
 } from './records.js';
 import {
   type ListedRun,
@@ -86,6 +87,8 @@ const LISTED: FieldName[] = [
   'parent',
   'labels',
   'budgeted',
+  'deaths',
+  'moved_from',
   'tenant',
 ];
 const SEARCHED: FieldName[] = ['capability', 'state', 'error', 'step', 'labels', 'tool_errors', 'source_id'];
@@ -134,6 +137,8 @@ export function taskQueries(connection: TaskConnection) {
         parent: task.parent,
         labels: task.labels as Task['labels'],
         budgeted: task.budgeted,
+        deaths: task.deaths,
+        moved_from: task.moved_from?.split(' '),
       });
       return [{ place, run: own, capability: task.capability!, ...sharedTenant([task.tenant]) }];
     });
@@ -326,7 +331,11 @@ export function taskQueries(connection: TaskConnection) {
     },
 
     history(id) {
-      return query('history', async () => (await redis.lrange(keys.history(id), 0, '-1')).map(toPastAttempt));
+      return query('history', async () => toPastAttempts(await redis.lrange(keys.history(id), 0, '-1')));
+    },
+
+    log(id) {
+      return query('log', async () => toTaskLog(await redis.lrange(keys.history(id), 0, '-1')));
     },
 
     handoffs(id) {
@@ -475,8 +484,8 @@ export function taskQueries(connection: TaskConnection) {
       return query('treeTasks', () => readTree(redis, keys, root, page));
     },
 
-    findTreeTasks(ids) {
-      return query('findTreeTasks', () => findTreeTasks(redis, keys, ids));
+    findTreeTasks(ids, withDetails) {
+      return query('findTreeTasks', () => findTreeTasks(redis, keys, ids, withDetails));
     },
 
     runsInTree(root, runs) {

@@ -10,7 +10,7 @@ import { rootOfTask } from '../../queue/task/lineage.js';
 import type { PastAttemptTimes, TreePage, TreeQuery, TreeTask } from '../../queue/task/lookup.js';
 import { taskPages } from './pages.js';
 import { type FieldName, fieldsOf, storedNames } from './reading.js';
-import { toTreeDetails, toTreeTask } from './records.js';
+import { timesOfAttempt, toTreeDetails, toTreeTask } from './records.js';
 
 const FOLDER = 'core/tasks/queries';
 const readFieldsScript = loadScript(FOLDER, 'read-fields');
@@ -47,8 +47,9 @@ const DETAILED_FIELDS: readonly FieldName[] = [
   'locks',
   'limit',
   'awaits_budget',
-  'failed_attempts',
-  'lost_attempts',
+  'interruptions',
+  'deaths',
+  'moved_from',
 ];
 
 /** A task and its root. undefined: it was deleted. */
@@ -77,8 +78,14 @@ async function* joined<T>(pages: AsyncIterable<readonly T[]>, size: number): Asy
   if (items.length > 0) yield items;
 }
 
-export async function findTreeTasks(redis: Redis, keys: CoreKeys, ids: readonly string[]): Promise<TreeTask[]> {
-  return (await readInBatches(ids, (some) => readFields(redis, keys, some))).flatMap((read) => read?.task ?? []);
+export async function findTreeTasks(
+  redis: Redis,
+  keys: CoreKeys,
+  ids: readonly string[],
+  withDetails = false,
+): Promise<TreeTask[]> {
+  const stored = await readInBatches(ids, (some) => (withDetails ? readDetails : readFields)(redis, keys, some));
+  return stored.flatMap((read) => read?.task ?? []);
 }
 
 export async function runsInTree(
@@ -116,9 +123,7 @@ async function readDetails(redis: Redis, keys: CoreKeys, ids: readonly string[])
     const details = toTreeDetails(
       error === false ? fields : { ...fields, error: JSON.parse(error) },
       after === '' ? [] : after.split(' ').map((entry) => entry.slice(2)),
-      past === ''
-        ? []
-        : (JSON.parse(`[${past}]`) as PastAttemptTimes[]).map(({ attempt, began, at }) => ({ attempt, began, at })),
+      (JSON.parse(`[${past}]`) as PastAttemptTimes[]).map(timesOfAttempt),
       outcome || undefined,
     );
     const read = toRead(ids[i]!, fields);

@@ -10,21 +10,45 @@ export function countedAttempt({ status, failed_attempts, max_attempts }: Counte
   return Math.min(failed_attempts + (isOneMore ? 1 : 0), max_attempts);
 }
 
-type Suspendable = Pick<Task, 'status' | 'attempt' | 'suspensions' | 'started_at' | 'suspended_at'>;
+interface Suspendable extends Pick<Task, 'status' | 'attempt' | 'suspensions' | 'interruptions'> {
+  /** Both in ISO 8601, or both in Unix ms. */
+  readonly started_at?: string | number | undefined;
+  readonly suspended_at?: string | number | undefined;
+}
 
 /** Whether the latest attempt ended in a suspension. */
 export function endedByWaiting({ status, started_at = '', suspended_at = '' }: Suspendable): boolean {
   return status === 'suspended' || suspended_at > started_at;
 }
 
-/** The number of attempts started, where resuming after a suspension continues the same attempt. */
+/**
+ * The number of attempts that every view shows, including those before a replay. Resuming after a suspension continues
+ * the same attempt, and so does reporting that it was interrupted.
+ */
 export function attemptsBegun(task: Suspendable): number {
   const resumptions = (task.suspensions ?? 0) - (endedByWaiting(task) ? 1 : 0);
-  return task.attempt - Math.max(0, resumptions);
+  return task.attempt - Math.max(0, resumptions) - (task.interruptions ?? 0);
 }
 
-/** A table cell such as '2/3' or '1/3 +5 lost'. */
-export function attemptColumn(task: Counted): string {
-  const lost = task.lost_attempts === 0 ? '' : ` +${task.lost_attempts} lost`;
-  return `${countedAttempt(task)}/${task.max_attempts}${lost}`;
+type Mortal = Pick<Task, 'status' | 'reason' | 'deaths' | 'moved_from'>;
+
+/** A move uses up the number of a death. */
+export const deathsOf = ({ deaths, moved_from = [] }: Pick<Task, 'deaths' | 'moved_from'>): number =>
+  deaths === undefined ? 0 : deaths - moved_from.length;
+
+/** How often the task was replayed, skipped or completed while it was dead. */
+export function repairsOf(task: Mortal): number {
+  const isDead = task.status === 'dead' && task.reason?.startsWith('dependency_') !== true;
+  return Math.max(0, deathsOf(task) - (isDead ? 1 : 0));
+}
+
+/** Such as '2/3', '1/3 +5 lost' or '1/3 +4 earlier'. Its parts add up to attemptsBegun(). */
+export function attemptColumn(task: Counted & Suspendable & Mortal): string {
+  const counted = countedAttempt(task);
+  const uncounted = Math.max(0, attemptsBegun(task) - counted);
+  const lost = Math.min(task.lost_attempts, uncounted);
+  const parts = [`${counted}/${task.max_attempts}`];
+  if (lost > 0) parts.push(`+${lost} lost`);
+  if (uncounted > lost) parts.push(`+${uncounted - lost} ${repairsOf(task) > 0 ? 'earlier' : 'uncounted'}`);
+  return parts.join(' ');
 }

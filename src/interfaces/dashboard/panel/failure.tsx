@@ -72,7 +72,7 @@ export function Attempts({ attempts }: { readonly attempts: readonly PastAttempt
     <div class="part">
       <h3>Failed attempts</h3>
       <ul class="attempts">
-        {attempts.map(({ attempt, agent, error, started_at: from, ended_at: to }) => (
+        {attempts.map(({ attempt: started, number: attempt = started, agent, error, started_at: from, ended_at: to }) => (
           <li key={`${attempt} ${to}`}>
             <span class="soft">
               <Ago at={to} /> on {agent}

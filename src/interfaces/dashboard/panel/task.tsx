@@ -3,12 +3,12 @@
 import type { Superseded } from '../../../core/queue/dead-letters/contract.js';
 import { undoneBy } from '../../../core/queue/task/rules/of-workflow.js';
 import type { Task } from '../../../core/tasks/contract.js';
-import { countedAttempt } from '../../../core/tasks/rules/attempt-count.js';
+import { attemptsBegun, countedAttempt, deathsOf, repairsOf } from '../../../core/tasks/rules/attempt-count.js';
 import type { TaskDetails } from '../../../modules/views/details/contract.js';
 import { caller } from '../api.js';
 import { ApprovalForm } from '../approvals/form.js';
 import { Ago } from '../components.js';
-import { markOfTask, patternOf, titleOf } from '../format.js';
+import { count, markOfTask, patternOf, titleOf } from '../format.js';
 import { at } from '../router.js';
 import { SupersededNote } from '../superseded.js';
 import { Actions, Commands, useRewindOffers } from './actions.js';
@@ -83,11 +83,12 @@ export function TaskView({ details, context, reload }: Props) {
   );
 }
 
-/** Only the attempts that count towards the limit are numbered. */
+/** Only the attempts since the last replay count towards the limit. */
 function attemptsText(task: Task): string | undefined {
   const { failed_attempts: failed, lost_attempts: lost, max_attempts: max } = task;
-  if (failed === 0 && lost === 0) return undefined;
-  return `${countedAttempt(task)} of ${max}${lost === 0 ? '' : `, ${lost} lost`}`;
+  const counted = `${countedAttempt(task)} of ${max}${lost === 0 ? '' : `, ${lost} lost`}`;
+  if (repairsOf(task) > 0) return `${attemptsBegun(task)} in all, with ${count(deathsOf(task), 'death')}`;
+  return failed === 0 && lost === 0 ? undefined : counted;
 }
 
 /** The explanation, unless the figures, the error or a question already give it. */

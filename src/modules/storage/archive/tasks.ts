@@ -6,7 +6,7 @@ import type { StoredHandoff, TaskCursor } from '../../../core/queue/task/lookup.
 import type { TaskStore } from '../../../core/stores.js';
 import { isFinal, type Task, type TaskOutcome } from '../../../core/tasks/contract.js';
 import type { Observed } from '../../../core/tasks/effects/store.js';
-import { runOfOne, toHandoffs, toPastAttempt } from '../../../core/tasks/queries/records.js';
+import { runOfOne, toHandoffs, toPastAttempts, toTaskLog } from '../../../core/tasks/queries/records.js';
 import type { PageFilter, TaskCount, TaskPage } from '../../../core/tasks/queries/store.js';
 import { answerKeysIn, QUESTION } from '../../../core/tasks/rules/approvals.js';
 import type { ArchiveAccess } from './access.js';
@@ -14,7 +14,7 @@ import type { ArchiveLists } from './lists.js';
 import type { TaskLine } from './record.js';
 import { type ArchivedTree, fieldsOf, outlineOf, PageBuilder, treeTaskOf, wholeOf } from './tree.js';
 
-type ReadById = 'find' | 'body' | 'history' | 'handoffs' | 'effects' | 'answerKeys' | 'dependencies';
+type ReadById = 'find' | 'body' | 'history' | 'log' | 'handoffs' | 'effects' | 'answerKeys' | 'dependencies';
 type Answer<Name extends ReadById> = Awaited<ReturnType<TaskStore[Name]>>;
 
 const isDefined = (found: unknown): boolean => found !== undefined;
@@ -74,7 +74,8 @@ function readsOfTasks(live: TaskStore, access: ArchiveAccess): Partial<TaskStore
   return {
     find: byId('find', (task) => task !== undefined && !isFinal(task.status), wholeOf),
     body: byId('body', isDefined, ({ body }) => body),
-    history: byId('history', hasItems, ({ history }) => history?.map(toPastAttempt)),
+    history: byId('history', hasItems, ({ history }) => history && toPastAttempts(history)),
+    log: byId('log', hasItems, ({ history }) => history && toTaskLog(history)),
     handoffs: byId('handoffs', hasItems, handoffsOf),
     effects: byId('effects', never, ({ once = {} }) => new Map(Object.entries(once))),
     answerKeys: byId('answerKeys', hasItems, ({ once = {} }) => answerKeysIn(Object.keys(once))),
@@ -127,20 +128,20 @@ function readsOfTasks(live: TaskStore, access: ArchiveAccess): Partial<TaskStore
           released: { outcome: 'settled' as const, ready: [], ended: [], more: false },
         }),
       ),
-    setPriority: (id, priority) =>
+    setPriority: (id, priority, by) =>
       one(
         id,
-        () => live.setPriority(id, priority),
+        () => live.setPriority(id, priority, by),
         isKnown,
         ({ fields }) => ({ outcome: 'refused' as const, state: fields.state! }),
       ),
-    findTreeTasks: (ids) =>
+    findTreeTasks: (ids, withDetails) =>
       access.stable(async () => {
-        const found = await live.findTreeTasks(ids);
+        const found = await live.findTreeTasks(ids, withDetails);
         if (found.length === ids.length) return found;
         const known = new Map(found.map((task) => [task.id, task]));
         const others = await archivedOf(ids.filter((id) => !known.has(id)));
-        return ids.flatMap((id) => known.get(id) ?? (others.has(id) ? treeTaskOf(others.get(id)!) : []));
+        return ids.flatMap((id) => known.get(id) ?? (others.has(id) ? treeTaskOf(others.get(id)!, withDetails) : []));
       }),
     covered: (root, ids) =>
       access.read(root, {
@@ -234,6 +235,7 @@ function changes(live: TaskStore, access: ArchiveAccess): Partial<TaskStore> {
     redrive: (redrive) => of(redrive.id, () => live.redrive(redrive), true),
     resolve: (resolution) => of(resolution.id, () => live.resolve(resolution), true),
     retire: (id, workflow) => of(id, () => live.retire(id, workflow)),
+    addAct: (id, act) => of(id, () => live.addAct(id, act)),
     oweReply: (id, request) => of(id, () => live.oweReply(id, request)),
     // A task that died while it waited for an approval can receive that before its replay.
     approve: (id, answer) => of(id, () => live.approve(id, answer)),

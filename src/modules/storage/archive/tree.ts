@@ -12,6 +12,7 @@ import {
   runOfOne,
   searchedError,
   sharedTenant,
+  timesOfAttempt,
   toDependency,
   toRun,
   toTask,
@@ -146,9 +147,7 @@ export function treeTaskOf(line: TaskLine, withDetails = false): TreeTask {
   if (!withDetails) return task;
   const after = (line.after ?? []).slice(0, MAX_AFTER).map((entry) => toDependency(entry).task);
   const isFirstTry = fields.state === 'completed' && fields.attempt === 1;
-  const past = (isFirstTry ? [] : (line.history ?? [])).map((entry) => {
-    const { attempt, began, at } = JSON.parse(entry) as PastAttemptTimes;
-    return { attempt, began, at };
-  });
+  const entries = (isFirstTry ? [] : (line.history ?? [])).map((entry) => JSON.parse(entry) as PastAttemptTimes);
+  const past = entries.filter((entry) => !('act' in entry)).map(timesOfAttempt);
   return { ...task, details: toTreeDetails(fields, after, past, line.outcome) };
 }

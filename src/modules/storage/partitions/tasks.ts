@@ -44,6 +44,8 @@ const BY_ID = [
   'handoffs',
   'hasOrderKey',
   'history',
+  'log',
+  'addAct',
   'markUntrusted',
   'messageGone',
   'once',
@@ -248,7 +250,7 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
     outlines: (filter) => lists(filter, 'outlines'),
     page: (filter, from) => pageOf(router, filter, from),
     treeTasks: (root, page) => treePageOf(stores, root, page),
-    findTreeTasks: async (ids) => (await router.available((store) => store.findTreeTasks(ids))).flat(),
+    findTreeTasks: async (...args) => (await router.available((store) => store.findTreeTasks(...args))).flat(),
     runsInTree: async (root, runs) => (await router.all((store) => store.runsInTree(root, runs))).flat(),
     approvals: async (limit, from, tenant) => {
       const parts = (await router.all((store) => store.approvals(limit, from, tenant))).map(({ tasks, next }) => ({

@@ -105,11 +105,11 @@ function reads(tasks: TaskStore, recovery: Coordinator): Partial<TaskStore> {
     find: (id) => read(id, undefined, () => tasks.find(id)),
     findRun: (id) => read(id, undefined, () => tasks.findRun(id)),
     watch: (id, watcher) => read(id, 'unknown', () => tasks.watch(id, watcher)),
-    async findTreeTasks(ids) {
-      const found = await tasks.findTreeTasks(ids);
+    async findTreeTasks(ids, withDetails) {
+      const found = await tasks.findTreeTasks(ids, withDetails);
       const known = new Set(found.map(({ id }) => id));
       const recalled = await Promise.all(ids.filter((id) => !known.has(id)).map((id) => recovery.recallWorkflow(id)));
-      return recalled.includes(true) ? tasks.findTreeTasks(ids) : found;
+      return recalled.includes(true) ? tasks.findTreeTasks(ids, withDetails) : found;
     },
   };
 }

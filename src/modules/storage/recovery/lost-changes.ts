@@ -61,10 +61,11 @@ export class LostChanges {
     // After the retention period, another task may have the id.
     const expiredAt = this.#state.now - (await retention.policy()).tasksMs;
     const since = Math.max(this.#state.reconciledUntil || expiredAt, imported ? Date.parse(imported.at) : 0);
-    for await (const { at, details = {} } of this.#entries('letter.discard', since)) {
-      for (const id of (details.ids ?? []) as readonly string[]) await this.#discard(id, Date.parse(at));
-      // Set if the entry names only the first of its dead letters.
-      if (details.filter !== undefined)
+    for await (const { at, outcome, details = {} } of this.#entries('letter.discard', since)) {
+      const ids = (details.ids ?? []) as readonly string[];
+      for (const id of ids) await this.#discard(id, Date.parse(at));
+      // The outcome begins with the number of dead letters, of which the entry may name only the first.
+      if (details.filter !== undefined && Number.parseInt(outcome, 10) > ids.length)
         for await (const { id } of this.#selected(details.filter as LetterFilter, at)) this.#doubt(id, 'a discard');
     }
   }
@@ -84,7 +85,8 @@ export class LostChanges {
   async #findEdits(): Promise<void> {
     const { ports, emitter, config } = this.#instance;
     const digests = new Map<string, unknown>();
-    for await (const { object, details } of this.#entries('letter.edit')) digests.set(object, details?.after);
+    for await (const { object, details } of this.#entries('letter.edit'))
+      if (details?.after !== undefined) digests.set(object, details.after);
     if (digests.size === 0) return;
     const ids = [...digests.keys()];
     // A workflow that the recovery has restored gets a new dead letter under the same id.

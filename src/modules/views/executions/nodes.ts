@@ -11,7 +11,7 @@ import { readableName } from '../../../integrations/ai/history/model-steps.js';
 import { ownName } from '../tree/names.js';
 import { causeOf } from './causes.js';
 import type { ExecutionNode, Segment } from './contract.js';
-import { attemptsOf, endOf, isCode, refine, type Span, stepSegments, taskSegments } from './segments.js';
+import { endOf, isCode, refine, type Span, stepSegments, taskSegments } from './segments.js';
 import { stepKind, stepName } from './step-names.js';
 import { newStep, type StepRecord } from './step-record.js';
 
@@ -50,8 +50,7 @@ export function taskNode(task: TreeTask, history: History | undefined, tree: Tre
     capability,
     segments: taskSegments(task, details, { unblockedAt, openedAt: history?.workflow.startedAt }, tree),
   };
-  const attempts = attemptsOf(task, details);
-  if (attempts > 1) node.attempts = attempts;
+  if (details.attempts > 1) node.attempts = details.attempts;
   if (after.length > 0) node.after = after.map((one) => one.id);
   if (details.error !== undefined) node.error = { ...causeOf(details.error), origin: !PASSED_ON.test(reason) };
   return node;

@@ -64,9 +64,6 @@ export const endOf = ({ status, submittedAt, finishedAt }: TreeTask, nowMs: numb
 const hasOwnAttempt = ({ attempt, startedAt }: TreeTask, { past }: TreeTaskDetails): boolean =>
   startedAt !== undefined && past.at(-1)?.attempt !== attempt;
 
-export const attemptsOf = (task: TreeTask, details: TreeTaskDetails): number =>
-  Math.max(details.failures, details.past.length) + (hasOwnAttempt(task, details) ? 1 : 0);
-
 /**
  * The store has the times of the failed attempts and of the latest one. What precedes a resumption therefore counts as
  * waiting, until refine() adds what the steps say. `unblockedAt`: when the last dependency ended.
@@ -79,10 +76,9 @@ export function taskSegments(
   span: Span,
 ): Segment[] {
   const { status, startedAt = 0, suspensions = 0 } = task;
-  const { readyAt, suspendedAt = -1, gate, past } = details;
+  const { readyAt, suspendedAt = -1, gate, past, attempts } = details;
   const end = endOf(task, span.nowMs);
   const track = new Track(task.submittedAt, end, span.startMs);
-  const attempts = attemptsOf(task, details);
   const isOwn = hasOwnAttempt(task, details);
   const numbered = (number: number): number | undefined => (attempts > 1 ? number : undefined);
   const isSuspended = isOwn && suspendedAt >= startedAt && (status === 'suspended' || suspendedAt > startedAt);
@@ -100,13 +96,13 @@ export function taskSegments(
   if (hasResumed && openedAt !== undefined)
     track.until(Math.min(openedAt, past[0]?.began ?? startedAt), gate === undefined ? QUEUED : waiting(gate));
   let pause = hasResumed ? waiting(undefined) : gate !== undefined ? waiting(gate) : blocked;
-  for (const [i, { began, at }] of past.entries()) {
+  for (const [i, { attempt, number = attempt, began, at }] of past.entries()) {
     const start = began ?? at;
     const isLatest = !isOwn && i === past.length - 1;
     if (isLatest && (i === 0 || (readyAt ?? 0) >= past[i - 1]!.at)) approach(start, pause);
     // Only the last time at which a task became ready is stored.
     else track.until(start, pause === blocked ? QUEUED : pause);
-    track.until(at, RUNNING, numbered(attempts - (isOwn ? 1 : 0) - past.length + i + 1), true);
+    track.until(at, RUNNING, numbered(number), true);
     pause = RETRY_DELAY;
   }
   const isReadyAgain = readyAt !== undefined && readyAt > startedAt;

@@ -22,6 +22,10 @@ export async function readWaterfall(
   const again = await Promise.all(readTooEarly(found).map((id) => tasks.find(id)));
   const newer = new Map(again.flatMap((task) => (task === undefined ? [] : [[task.id, task]])));
   const latest = found.map((task) => newer.get(task.id) ?? task);
-  const view = { ...waterfall(latest, await now(), run.submitted_at), run: filter.run };
+  const timed = await tasks.findTreeTasks(
+    latest.map(({ id }) => id),
+    true,
+  );
+  const view = { ...waterfall(latest, timed, await now(), run.submitted_at), run: filter.run };
   return { view, ...(next && { next }) };
 }

@@ -3,7 +3,8 @@
 
 import { type Amounts, exact } from '../../../core/policies/budgets/contract.js';
 import type { TreeTask } from '../../../core/queue/task/lookup.js';
-import { isFinal, type TaskState } from '../../../core/tasks/contract.js';
+import type { TaskState } from '../../../core/tasks/contract.js';
+import { endOf } from '../executions/segments.js';
 import type { TaskTree, TreeNode, TreeTotals } from './contract.js';
 import { OMITTED, ownName } from './names.js';
 
@@ -72,10 +73,6 @@ function increase<Key>(sums: Map<Key, number>, key: Key, amount: number): void {
   const sum = amount + (before ?? 0);
   sums.set(key, before === undefined || Number.isInteger(sum) ? sum : exact(sum));
 }
-
-/** A replayed task may still have the finish time of its death. */
-const endOf = ({ status, finishedAt }: TreeTask, nowMs: number): number =>
-  isFinal(status) && finishedAt !== undefined ? finishedAt : nowMs;
 
 interface Placed {
   readonly member: Member;

@@ -2,8 +2,9 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import * as fc from 'fast-check';
 import { formatDuration } from '../../../../src/base/time/duration.js';
+import type { TreeTask } from '../../../../src/core/queue/task/lookup.js';
 import { TASK_STATES, type Task } from '../../../../src/core/tasks/contract.js';
-import { readTooEarly, renderWaterfall, waterfall } from '../../../../src/modules/views/tasks/rules/waterfall.js';
+import { readTooEarly, renderWaterfall, waterfall as waterfallOf } from '../../../../src/modules/views/tasks/rules/waterfall.js';
 
 const start = Date.UTC(2026, 0, 1, 12);
 const time = (ms: number): string => new Date(start + ms).toISOString();
@@ -36,6 +37,22 @@ function aTask(key: string, status: Task['status'], times: Times, more: Partial<
     ...more,
   };
 }
+
+/** The task as the store gives it for a timeline. Each earlier attempt has failed at once. */
+function timedOf({ id, capability, status, attempt, ...task }: Task): TreeTask {
+  const [submittedAt, readyAt, startedAt, finishedAt] = [
+    task.submitted_at,
+    task.ready_at,
+    task.started_at,
+    task.finished_at,
+  ].map((at) => (at === undefined ? undefined : Date.parse(at)));
+  const past = Array.from({ length: attempt - 1 }, (_, i) => ({ attempt: i + 1, began: start, at: start + 1 }));
+  const details = { readyAt, past, attempts: attempt, after: [] };
+  return { id, capability, status, attempt, path: [], submittedAt, startedAt, finishedAt, details } as never;
+}
+
+const waterfall = (tasks: readonly Task[], nowMs: number, startedAt?: string) =>
+  waterfallOf(tasks, tasks.map(timedOf), nowMs, startedAt);
 
 /** Compares with golden/<name>.txt. UPDATE_GOLDEN=1 rewrites the file. */
 function expectGolden(name: string, lines: readonly string[]): void {
@@ -85,7 +102,8 @@ it('prints a message for a run without tasks', () => {
 it('shows the earlier attempt of a requeued task as retried, and none as running', () => {
   const [row] = waterfall([aTask('sign', 'ready', { ready: 500, started: 200 })], start + 800).rows;
   expect(row!.segments).toEqual([
-    { kind: 'retried', fromMs: 0, toMs: 500 },
+    { kind: 'blocked', fromMs: 0, toMs: 200 },
+    { kind: 'retried', fromMs: 200, toMs: 500 },
     { kind: 'waiting', fromMs: 500, toMs: 800 },
   ]);
 });

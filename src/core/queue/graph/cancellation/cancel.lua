@@ -14,6 +14,7 @@
 --   requester: for the mark of its descendants | ''
 --   backlog_states: for a cancellation by filter, the states in which it applies: ',ready,limited,' | ''
 --   seen: see as-selected.lua
+--   act: JSON for its history | ''
 -- Its reply:
 --   {"cancelled" | "already_final", previous state, instance that runs it | "", capability,
 --     {root, mark} | {} if no mark was stored, {tasks that are now ready}, {dependents that ended},
@@ -40,7 +41,7 @@ end
 
 local function cancel(given)
   local id, ends_as, reason, err, only, decision, fingerprint = unpack(given, 1, 7)
-  local with_descendants, requester, backlog_states, seen = unpack(given, 8)
+  local with_descendants, requester, backlog_states, seen, act = unpack(given, 8)
   local task = read_task(id)
   local state = task.state
   local is_expiring = only == 'expiring' and (fingerprint == '' or fingerprint == task.fingerprint)
@@ -68,6 +69,7 @@ local function cancel(given)
     return { 'already_final', state, '', capability, {}, {}, {}, 0 }
   end
   record_decision(decision)
+  add_act(id, act)
   local has_handler = state == 'running' or task.resident ~= nil
   local is_stopping = has_handler and lazy.grace.begin(id, task, is_awaited(id, task, ends_as))
   local marked = with_descendants == '1' and { cancel_descendants(id, task, requester) } or {}

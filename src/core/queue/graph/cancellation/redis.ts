@@ -2,6 +2,7 @@
 
 import { type Argument, jsonForLua, loadScript, type Reply } from '../../../../base/redis/script.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
+import { actArgument, actOfDecision } from '../../task/acts.js';
 import { type Released, releasedTasks } from '../../task/answers.js';
 import type { TaskConnection } from '../../task/connection.js';
 import { cancelError, type StoredState } from '../../task/rules/states.js';
@@ -59,6 +60,7 @@ export function taskCancellation({ redis, keys, execute, batched }: TaskConnecti
         how.descendants === undefined ? 0 : 1,
         how.descendants?.by ?? '',
         ...asSelected(how),
+        actArgument(how.act ?? actOfDecision(how.decision)),
       ];
       const [outcome, state, holder, capability, [root, mark] = [], ...released] = (await cancel(args)) as [
         ...[outcome: 'cancelled' | 'already_final' | 'unknown', state: string, holder: string, capability: string],

@@ -12,6 +12,7 @@
 
 import type { Decision } from '../../../journal/decisions.js';
 import type { TaskReason } from '../../../tasks/contract.js';
+import type { Act } from '../../task/acts.js';
 import type { StoredState } from '../../task/rules/states.js';
 import type { SettleAnswer } from '../../task/store-types.js';
 
@@ -134,6 +135,8 @@ export type CancelOptions = AsSelected & {
   readonly onlyUnapproved?: boolean;
   /** Recorded for the journal if this call ends the task. */
   readonly decision?: Decision | undefined;
+  /** Recorded in its history if this call ends the task. Default: the act of `decision`. */
+  readonly act?: Act | undefined;
   /** Also stores a mark for its descendants, unless the task has never run. */
   readonly descendants?: { readonly by: string };
 };

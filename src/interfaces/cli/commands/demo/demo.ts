@@ -150,7 +150,11 @@ async function deploy(context: DemoContext, client: Client, fleet: Fleet): Promi
     api: fleet.apiUrl,
     tasks: Object.fromEntries(steps.map((task) => [task.key, resultOf(task)])),
   };
-  const chart = { ...waterfall(steps, Date.now(), workflow.submitted_at), run: id };
+  const timed = await client.instance.ports.tasks.findTreeTasks(
+    steps.map((step) => step.id),
+    true,
+  );
+  const chart = { ...waterfall(steps, timed, Date.now(), workflow.submitted_at), run: id };
   output.result(document, () => [
     '',
     oneLine((isDone ? paint.green : paint.red)(result?.reason ?? workflow.error?.message ?? workflow.status)),

@@ -28,7 +28,7 @@ export async function dlqEditMany(
     const { coming } = deadLetters;
     warnIfIncomplete(output, deadLetters);
     const onProgress = (done: number, of: number) => output.progress(progressBar(done, of, 'dead letters edited'));
-    const letters = await deadLetters.editMany(chosen, { change, force, isDryRun, signal, onProgress });
+    const letters = await deadLetters.editMany(chosen, { change, filter, force, isDryRun, signal, onProgress });
     const ready = letters.filter(({ problem }) => problem === undefined).map(({ letter }) => letter);
     const isReplayed = options.replay === true && !isDryRun && !signal.aborted && ready.length > 0;
     const replay = isReplayed

@@ -215,7 +215,7 @@ function showText(
           ...table(
             ['attempt', 'agent', 'ended', 'error'],
             history.map((past) => [
-              String(past.attempt),
+              String(past.number ?? past.attempt),
               past.agent,
               past.ended_at,
               oneLine(describeError(past.error)),

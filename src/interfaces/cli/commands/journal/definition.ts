@@ -7,7 +7,7 @@ export function registerJournal(program: Command): void {
     .description('show the journal of manual changes: who changed what, and why')
     .option('--actor <name>', "only by this user or program; 'ann*' matches a prefix")
     .option('--action <name>', "only this action, such as letter.replay or 'limit.*'")
-    .option('--object <name>', "only changes to this object; 'web*' matches a prefix")
+    .option('--object <name>', "only changes to this object, or to its dead letters; 'web*' matches a prefix")
     .option(
       '--of <whose>',
       'operators (manual changes), decisions, agents (joins and departures) or all (default: operators)',

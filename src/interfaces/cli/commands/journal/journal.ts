@@ -2,6 +2,7 @@
 
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { isDecision, ownerOf } from '../../../../core/journal/decisions.js';
+import { extentText, isBulk } from '../../../../core/journal/extent.js';
 import { entriesAfter, lastEntries } from '../../../../core/journal/search.js';
 import { ENTRY_SOURCES, type JournalEntry, type JournalFilter } from '../../../../core/journal/store.js';
 import { labelsText, readLabels } from '../../../../core/queue/task/labels.js';
@@ -70,7 +71,7 @@ function row(entry: JournalEntry & { readonly actor_label?: string }): string[] 
     action,
     object,
     outcome,
-    changeText(isDecision(entry) ? summaryOf(entry) : (details ?? {})),
+    isBulk(entry) ? extentText(entry) : changeText(isDecision(entry) ? summaryOf(entry) : (details ?? {})),
     reason ?? '',
   ];
 }

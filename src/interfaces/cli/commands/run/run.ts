@@ -5,6 +5,7 @@ import { describeError } from '../../../../base/errors/describe.js';
 import { compact } from '../../../../base/objects.js';
 import type { Run, Task } from '../../../../core/tasks/contract.js';
 import { isSkipped } from '../../../../core/tasks/contract.js';
+import { count } from '../../../../base/wording.js';
 import { attemptsBegun } from '../../../../core/tasks/rules/attempt-count.js';
 import { stateNameOf } from '../../../../core/tasks/rules/state-names.js';
 import { readDuration } from '../../input/option-values.js';
@@ -69,7 +70,7 @@ export function runText(state: Run | undefined, tasks: readonly Task[]): string[
     state === undefined
       ? []
       : [
-          `run ${state.id}  ${painted(state.status)}  ${state.done} of ${state.total} tasks finished, ${state.failed} failed`,
+          `run ${state.id}  ${painted(state.status)}  ${state.done} of ${state.total} tasks finished, ${state.failed} failed${repairsText(state)}`,
           ...termsText(state),
           '',
         ];
@@ -91,6 +92,9 @@ export function runText(state: Run | undefined, tasks: readonly Task[]): string[
     ...(left > 0 ? [`and ${left} more`] : []),
   ];
 }
+
+const repairsText = ({ repairs }: Run): string =>
+  repairs === undefined ? '' : `, after ${count(repairs, 'repair')}`;
 
 function termsText({ name, priority, deadline_at: deadline, replaced_by: successor }: Run): string[] {
   const terms = [name, priority, deadline && `deadline ${deadline}`, successor && `replaced by ${successor}`];

@@ -7,7 +7,7 @@ export function registerRuns(program: Command): void {
     .description('list runs, newest first')
     .option(
       '-s, --status <status>',
-      'only with this status: open, running, completed or failed; may be repeated',
+      'only with this status: open (unfinished), running, completed or failed; may be repeated',
       collect,
     )
     .option('-l, --label <label>', 'only with this label: name=value, or name; may be repeated', collect)

@@ -1,6 +1,7 @@
 // `muster runs`: lists runs, newest first.
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { formatDuration } from '../../../../base/time/duration.js';
+import { count } from '../../../../base/wording.js';
 import { labelsText, readLabels } from '../../../../core/queue/task/labels.js';
 import { type Run, run } from '../../../../core/tasks/contract.js';
 import type { ListedRun } from '../../../../modules/views/tasks/contract.js';
@@ -51,5 +52,6 @@ function row(listed: ListedRun): string[] {
     .filter(Boolean)
     .join(' ');
   const tasks = done === total ? String(total) : `${done} of ${total}`;
-  return [id, painted(status), tasks, String(failed), formatDuration(duration_ms), submitted_at, about];
+  const repairs = listed.repairs === undefined ? '' : ` (${count(listed.repairs, 'repair')})`;
+  return [id, painted(status) + repairs, tasks, String(failed), formatDuration(duration_ms), submitted_at, about];
 }

@@ -20,7 +20,7 @@ import { chainText } from '../../../../core/queue/task/untrusted/rules.js';
 import type { GivenApproval } from '../../../../core/tasks/approvals/contract.js';
 import type { PastAttempt, Task } from '../../../../core/tasks/contract.js';
 import { findRefusal, refusedOutcome } from '../../../../core/tasks/refusals.js';
-import { attemptColumn, countedAttempt } from '../../../../core/tasks/rules/attempt-count.js';
+import { attemptColumn, attemptsBegun, countedAttempt, deathsOf, repairsOf } from '../../../../core/tasks/rules/attempt-count.js';
 import { errorLine } from '../../../../core/tasks/rules/error-line.js';
 import { countsByName, stateNameOf } from '../../../../core/tasks/rules/state-names.js';
 import { findBySourceId, matchesText, resolveSourceId } from '../../../../core/tasks/source-id.js';
@@ -210,6 +210,16 @@ function approvalText({ approval, outcome, reason, ...one }: GivenApproval): str
   return `${what}by a rule: ${approvalReason(one)}; ${outcome}${reason === undefined ? '' : `: ${shorten(reason)}`}`;
 }
 
+/** Such as '2 of 3, 1 failed'. Only the attempts since the last replay count towards the limit. */
+function attemptCountText(task: Task): string {
+  const { max_attempts: max, failed_attempts: failed, lost_attempts: lost } = task;
+  const [all, counted] = [attemptsBegun(task), countedAttempt(task)];
+  const others = lost === 0 || all === counted ? '' : `; ${lost} more lost with their agent, which do not count`;
+  const current = `${counted} of ${max}, ${failed} failed${others}`;
+  if (repairsOf(task) > 0) return `${all} in all, with ${count(deathsOf(task), 'death')}; since the last repair ${current}`;
+  return all > counted + lost ? `${all} in all; towards its limit ${current}` : current;
+}
+
 function taskText(task: ShownTask): string[] {
   const json = (value: unknown): string | undefined => (value === undefined ? undefined : JSON.stringify(value));
   const progress =
@@ -227,10 +237,7 @@ function taskText(task: ShownTask): string[] {
     ['state', painted(stateNameOf(task))],
     ['reason', task.reason],
     ['retired by', task.retired_by],
-    [
-      'attempt',
-      `${countedAttempt(task)} of ${task.max_attempts}, ${task.failed_attempts} failed${task.lost_attempts === 0 ? '' : `; ${task.lost_attempts} more lost with their agent, which do not count`}`,
-    ],
+    ['attempt', attemptCountText(task)],
     ['schedule', task.schedule === undefined ? undefined : `${task.schedule.name}, for ${task.schedule.at}`],
     [
       'limit',
@@ -270,7 +277,8 @@ function taskText(task: ShownTask): string[] {
     ['result', task.result_blob ? `${blobText(task.result_blob)}; --json prints it` : json(task.result)],
     ['supplied result', supplied?.result_blob ? blobText(supplied.result_blob) : json(supplied?.result)],
     ...errorPairs(task.error),
-    ...task.attempts.map((attempt): [string, string] => [`attempt ${attempt.attempt}`, attemptText(attempt)]),
+    ...task.attempts.map((attempt): [string, string] => [`attempt ${attempt.number ?? attempt.attempt}`, attemptText(attempt)]),
+    ['history', repairsOf(task) > 0 ? `muster history ${task.id}` : undefined],
   ]);
 }
 

@@ -164,9 +164,10 @@ const inPartition = (ids: readonly string[], partition: number): string[] =>
 /** The lines that may refer to blobs. */
 async function* recordLines({ instance, data }: Visit, id: string): AsyncGenerator<object> {
   const { tasks, archives } = instance.ports;
-  const [task, attempts, handoffs] = await Promise.all([tasks.find(id), tasks.history(id), tasks.handoffs(id)]);
+  const [task, log, handoffs] = await Promise.all([tasks.find(id), tasks.log(id), tasks.handoffs(id)]);
   if (task === undefined) return;
-  yield { kind: 'task', task, attempts, handoffs };
+  const { attempts = [], acts } = Object.groupBy(log, (entry) => ('act' in entry ? 'acts' : 'attempts'));
+  yield { kind: 'task', task, attempts, acts, handoffs };
   const effects = (await archives?.[partitionOf(id)]?.effects(id)) ?? (await data[partitionOf(id)]!.effects(id));
   for (const [key, text] of Object.entries(effects)) {
     // '@' precedes the reference to a large value.

@@ -1,10 +1,13 @@
 // A terminal waterfall chart of how long each task of a run waited and ran. It needs only the stored tasks, not a trace
 // collector. `waterfall` computes the times, and `renderWaterfall` draws them.
 
+import { addCount } from '../../../../base/counts.js';
 import { formatDuration } from '../../../../base/time/duration.js';
+import type { TreeTask } from '../../../../core/queue/task/lookup.js';
 import { isFinal, type Task, type TaskState } from '../../../../core/tasks/contract.js';
-import { attemptsBegun, endedByWaiting } from '../../../../core/tasks/rules/attempt-count.js';
+import { attemptsBegun } from '../../../../core/tasks/rules/attempt-count.js';
 import { countsByName } from '../../../../core/tasks/rules/state-names.js';
+import { type Span, taskSegments } from '../../executions/segments.js';
 import { ownName } from '../../tree/names.js';
 import type { Segment, SegmentKind, Waterfall, WaterfallRow } from '../contract.js';
 
@@ -13,14 +16,15 @@ const MAX_AFTER = 100;
 
 /**
  * Rows are ordered by when their tasks last became ready. An unfinished task extends to `nowMs`. `startedAt` is the
- * run's submission time, and defaults to that of the earliest task.
+ * run's submission time, and defaults to that of the earliest task. `timed`: the same tasks, with their details.
  */
-export function waterfall(tasks: readonly Task[], nowMs: number, startedAt?: string): Waterfall {
+export function waterfall(tasks: readonly Task[], timed: readonly TreeTask[], nowMs: number, startedAt?: string): Waterfall {
   const submitted = startedAt === undefined ? tasks.map((task) => task.submitted_at) : [startedAt];
   const startMs = submitted.reduce((first, time) => Math.min(first, Date.parse(time)), nowMs);
   const ended = new Set(tasks.filter(({ status }) => isFinal(status)).flatMap(({ id, key }) => [id, key]));
+  const timedById = new Map(timed.map((task) => [task.id, task]));
   const rows = tasks
-    .map((task) => toRow(task, ended, startMs, nowMs))
+    .map((task) => toRow(task, ended, segmentsOf(timedById.get(task.id), { startMs, nowMs })))
     .sort((a, b) => workStart(a) - workStart(b) || (a.label < b.label ? -1 : 1));
   const traceId = tasks.find((task) => task.traceparent !== undefined)?.traceparent?.split('-')[1];
   return {
@@ -36,7 +40,7 @@ export function waterfall(tasks: readonly Task[], nowMs: number, startedAt?: str
  * `ended` holds ids and keys. Reads are not atomic: a task may still list a dependency that another row shows as
  * finished.
  */
-function toRow(task: Task, ended: ReadonlySet<string>, startMs: number, nowMs: number): WaterfallRow {
+function toRow(task: Task, ended: ReadonlySet<string>, segments: Segment[]): WaterfallRow {
   return {
     id: task.id,
     label: task.key || (task.step === undefined ? task.id : ownName(task)),
@@ -44,12 +48,12 @@ function toRow(task: Task, ended: ReadonlySet<string>, startMs: number, nowMs: n
     status: task.status,
     reason: task.reason,
     attempt: task.attempt,
-    resumptions: task.suspensions === undefined ? undefined : task.attempt - attemptsBegun(task),
+    resumptions: (task.suspensions ?? task.interruptions) === undefined ? undefined : task.attempt - attemptsBegun(task),
     agent: task.agent,
     after: task.after.slice(0, MAX_AFTER).map((edge) => edge.task),
     waiting_for: task.waiting_for.filter((target) => !ended.has(target)),
     progress: task.progress,
-    segments: segmentsOf(task, startMs, nowMs),
+    segments,
   };
 }
 
@@ -62,35 +66,24 @@ export function readTooEarly(tasks: readonly Task[]): readonly string[] {
   return [...new Set(passed.flatMap((key) => open.get(key) ?? []))];
 }
 
-/** `ready_at` and `started_at` belong to the latest attempt, unless the start precedes `ready_at`. */
-function segmentsOf(task: Task, startMs: number, nowMs: number): Segment[] {
-  const end = at(task.finished_at, startMs) ?? nowMs - startMs;
-  const submitted = at(task.submitted_at, startMs) ?? 0;
-  const ready = at(task.ready_at, startMs);
-  const started = at(task.started_at, startMs);
-  const again = started !== undefined && ready !== undefined && started < ready;
-  const isSuspended = !again && endedByWaiting(task);
-  // Only the times of the latest attempt are stored, so everything before it is one segment.
-  const hasWaitedBefore = (task.suspensions ?? 0) > (isSuspended ? 1 : 0);
-  const before = hasWaitedBefore ? 'suspended' : task.attempt > 1 || again ? 'retried' : 'blocked';
-  const marks: [SegmentKind, until: number][] = [[before, ready ?? end]];
-  if (ready !== undefined) marks.push(['waiting', started === undefined || again ? end : started]);
-  if (started !== undefined && isSuspended)
-    marks.push(['running', at(task.suspended_at, startMs) ?? started], ['suspended', end]);
-  else if (started !== undefined && !again) marks.push([task.status === 'retrying' ? 'retried' : 'running', end]);
+/** The timeline of the execution, in the coarser kinds of a waterfall. */
+function segmentsOf(task: TreeTask | undefined, span: Span): Segment[] {
+  if (task === undefined) return [];
+  const timeline = taskSegments(task, task.details!, { unblockedAt: 0, openedAt: undefined }, span);
   const segments: Segment[] = [];
-  let fromMs = submitted;
-  for (const [kind, until] of marks) {
-    // Clocks on different machines may be skewed. A segment never has a negative length.
-    const toMs = Math.max(fromMs, Math.min(until, end));
-    if (toMs > fromMs) segments.push({ kind, fromMs, toMs });
-    fromMs = toMs;
+  for (const [i, { kind: exact, reason, failed, from, to }] of timeline.entries()) {
+    const isSuspended = task.suspensions !== undefined && (reason ?? 'budget') === 'budget';
+    const kinds = {
+      queued: 'waiting',
+      running: failed && i < timeline.length - 1 ? 'retried' : 'running',
+      retry_delay: 'retried',
+      waiting: isSuspended ? 'suspended' : 'blocked',
+    } as const;
+    const last = segments.at(-1);
+    if (last?.kind === kinds[exact]) last.toMs = to;
+    else if (to > from) segments.push({ kind: kinds[exact], fromMs: from, toMs: to });
   }
   return segments;
-}
-
-function at(time: string | undefined, startMs: number): number | undefined {
-  return time === undefined ? undefined : Date.parse(time) - startMs;
 }
 
 function workStart(row: WaterfallRow): number {
@@ -174,9 +167,9 @@ const WORDS: Readonly<Record<SegmentKind, string>> = {
 };
 
 function describe(row: WaterfallRow): string {
-  const parts = row.segments
-    .filter(({ kind }) => kind !== 'blocked')
-    .map(({ kind, fromMs, toMs }) => `${WORDS[kind]} ${formatDuration(toMs - fromMs)}`);
+  const durations = new Map<SegmentKind, number>();
+  for (const { kind, fromMs, toMs } of row.segments) if (kind !== 'blocked') addCount(durations, kind, toMs - fromMs);
+  const parts = [...durations].map(([kind, ms]) => `${WORDS[kind]} ${formatDuration(ms)}`);
   const number = row.attempt - (row.resumptions ?? 0);
   const attempt = number > 1 ? [`attempt ${number}`] : [];
   if (parts.length === 0) return row.status;

@@ -9,7 +9,7 @@ import { retiredText } from '../../../../core/queue/task/rules/of-workflow.js';
 import { COMPLETED_BY_REQUEST, MESSAGE_EXPIRED } from '../../../../core/queue/task/rules/states.js';
 import { isSkipped, TASK_REASONS, type TaskReason } from '../../../../core/tasks/contract.js';
 import { isFaultOfCode, supersededAdvice } from '../../../../core/tasks/replay/advice.js';
-import { attemptsBegun, countedAttempt, endedByWaiting } from '../../../../core/tasks/rules/attempt-count.js';
+import { attemptsBegun, countedAttempt, endedByWaiting, repairsOf } from '../../../../core/tasks/rules/attempt-count.js';
 import { quotedFailure, withoutStepIds } from '../../../../core/tasks/rules/error-line.js';
 import { stateName } from '../../../../core/tasks/rules/state-names.js';
 import { budgetDeath } from './budget.js';
@@ -65,11 +65,12 @@ function explainEnd(snapshot: StoredTaskSnapshot): Explained {
 
 function completed({ task, nowMs }: StoredTaskSnapshot): string {
   if (task.reason === COMPLETED_BY_REQUEST)
-    return `Completed ${durationSince(task.finished_at, nowMs)} ago: an operator supplied its result; 'muster journal --object ${task.id}' shows who, and why`;
+    return `Completed ${durationSince(task.finished_at, nowMs)} ago: an operator supplied its result; 'muster history ${task.id}' shows who, and why`;
   const ranMs = msSince(task.started_at, Date.parse(task.finished_at ?? ''));
   const waitedMs = msSince(task.ready_at, Date.parse(task.started_at ?? ''));
   const by = task.agent === undefined ? '' : ` by ${task.agent}`;
-  const attempt = `attempt ${countedAttempt(task)} of ${task.max_attempts}`;
+  const since = repairsOf(task) === 0 ? '' : ` since its last replay (attempt ${attemptsBegun(task)} in all)`;
+  const attempt = `attempt ${countedAttempt(task)} of ${task.max_attempts}${since}`;
   const lost =
     task.lost_attempts === 0
       ? ''

@@ -115,7 +115,7 @@ function explainMissing(snapshot: WhySnapshot): Explained {
   }
   return {
     reason: 'unknown_id',
-    sentence: `No task '${id}' is stored: ${refusal ?? 'it was never accepted, or its retention period has expired'}`,
+    sentence: `No task '${id}' is stored: ${refusal ?? 'it was never accepted, or its retention period has expired (MUSTER_RETENTION_MS)'}`,
     facts: {},
   };
 }

@@ -1,0 +1,37 @@
+// The operation that tells what has happened to a task, a run, a workflow or the work with a label.
+
+import { defineError } from '../../base/errors/muster-error.js';
+import { formatDuration } from '../../base/time/duration.js';
+import { TaskNotFound } from '../../core/queue/task/errors.js';
+import { history, historyQuery } from '../../modules/views/history/contract.js';
+import { readHistory } from '../../modules/views/history/read.js';
+import { storeQuery } from './operation.js';
+
+const NoHistory = defineError(
+  TaskNotFound.code,
+  TaskNotFound.traits,
+  (id: string, kept: string) =>
+    `No task or run '${id}' is stored. It was never accepted, or its record has expired: finished work is kept for ${kept}, which MUSTER_RETENTION_MS sets.`,
+);
+
+export const showHistory = storeQuery({
+  id: 'showHistory',
+  path: 'GET /api/v1/history',
+  command: 'history',
+  role: 'viewer',
+  // The query itself leaves out the tasks that are outside the scope.
+  scope: { work: ({ id }) => [id === undefined ? undefined : { id, orRefusal: true, orSourceId: true }] },
+  summary: 'Tell what has happened to a task, run, workflow or label, and what is still open',
+  description: 'Lists submissions, failed attempts, deaths, waits, steps, decisions, edits and replays, oldest first.',
+  input: historyQuery,
+  output: history,
+  answer: 'The history.',
+  errors: ['TASK_NOT_FOUND', 'ID_AMBIGUOUS'],
+  async run(stores, query) {
+    const found = await readHistory(stores, query);
+    if (found === undefined) throw NoHistory(query.id!, formatDuration((await stores.retention.policy()).tasksMs));
+    return found;
+  },
+});
+
+export const operations = [showHistory];

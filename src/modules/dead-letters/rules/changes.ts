@@ -1,0 +1,38 @@
+// Lists the values that an edit has changed, for the history of the task. Pure functions.
+import { isDeepStrictEqual } from 'node:util';
+import { clip } from '../../../base/clip.js';
+import { redactPayload } from '../../../base/telemetry/redact.js';
+import type { ValueChange } from '../../../core/queue/task/acts.js';
+
+const MAX_CHANGES = 20;
+const MAX_LENGTH = 200;
+
+/** A value, and its redacted copy. Secrets are found before the comparison, while their fields still have names. */
+interface Side {
+  readonly value: unknown;
+  readonly shown: unknown;
+}
+
+/** The first 20 changes. A changed secret is listed, without its values. */
+export function changesBetween(before: unknown, after: unknown): ValueChange[] {
+  const sideOf = (value: unknown): Side => ({ value, shown: redactPayload(value) });
+  return compare([], sideOf(before), sideOf(after)).take(MAX_CHANGES).toArray();
+}
+
+function* compare(path: readonly string[], before: Side, after: Side): Generator<ValueChange> {
+  if (isDeepStrictEqual(before.value, after.value)) return;
+  if (hasFields(before.shown) && hasFields(after.shown) && Array.isArray(before.shown) === Array.isArray(after.shown)) {
+    for (const name of new Set([...Object.keys(before.shown), ...Object.keys(after.shown)]))
+      yield* compare([...path, name], fieldOf(before, name), fieldOf(after, name));
+  } else yield { path: clip(path.join('.'), MAX_LENGTH), before: textOf(before), after: textOf(after) };
+}
+
+const hasFields = (value: unknown): value is object => typeof value === 'object' && value !== null;
+
+function fieldOf({ value, shown }: Side, name: string): Side {
+  const of = (whole: unknown): unknown => Object.getOwnPropertyDescriptor(whole, name)?.value;
+  return { value: of(value), shown: of(shown) };
+}
+
+const textOf = ({ shown }: Side): string | undefined =>
+  shown === undefined ? undefined : clip(JSON.stringify(shown), MAX_LENGTH);
