@@ -88,6 +88,7 @@ export function toTask(id: string, { fields, body, outcome, open, after, dueAt, 
     step: fields.step,
     source_id: fields.source_id,
     labels: fields.labels,
+    added_labels: fields.added_labels,
     detached: fields.detached,
     budgeted: fields.budgeted,
     untrusted: fields.untrusted,
@@ -269,6 +270,7 @@ export function toRun(id: string, run: Values<typeof RUN>): Run {
     failed: run.failed!,
     ...(run.repairs !== undefined && { repairs: run.repairs }),
     labels: (run.labels ?? {}) as Run['labels'],
+    ...(run.added_labels !== undefined && { added_labels: run.added_labels as string[] }),
     ...(run.budgeted === true && { budgeted: true }),
     submitted_at: iso(run.submitted_at)!,
     ...(run.finished_at === undefined ? {} : { finished_at: iso(run.finished_at)! }),
@@ -381,10 +383,10 @@ export const isNewer = (one: RunCursor, other: RunCursor): boolean =>
 
 /** A standalone task, shown as a run of one task. What a child inherits does not describe its run. */
 export function runOfOne(
-  task: Pick<Task, 'id' | 'status' | 'reason' | 'submitted_at' | 'finished_at' | 'parent' | 'labels' | 'budgeted'> &
-    Pick<Task, 'deaths' | 'moved_from'>,
+  task: Pick<Task, 'id' | 'status' | 'reason' | 'submitted_at' | 'finished_at' | 'parent' | 'budgeted'> &
+    Pick<Task, 'labels' | 'added_labels' | 'deaths' | 'moved_from'>,
 ): Run {
-  const { labels = {}, budgeted } = task.parent === undefined ? task : {};
+  const { labels = {}, added_labels, budgeted } = task.parent === undefined ? task : {};
   const final = task.finished_at !== undefined;
   const completed = task.status === 'completed' || isSkipped(task);
   const repairs = repairsOf(task);
@@ -396,6 +398,7 @@ export function runOfOne(
     failed: final && !completed ? 1 : 0,
     ...(repairs > 0 && { repairs }),
     labels,
+    ...(added_labels && { added_labels }),
     ...(budgeted === true && { budgeted }),
     submitted_at: task.submitted_at,
     finished_at: task.finished_at,

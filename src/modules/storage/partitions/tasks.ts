@@ -57,6 +57,7 @@ const BY_ID = [
   'readers',
   'neverContinues',
   'rejectInput',
+  'relabel',
   'requireVersion',
   'retire',
   'deleteRejected',

@@ -4,6 +4,8 @@ import { sum } from '../../../base/counts.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { splitTaskId, TASK_ID_PATTERN } from '../../../base/names.js';
 import type { Scope } from '../../../core/access/contract.js';
+import { mayAccess } from '../../../core/permissions.js';
+import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
 import type { Refusal } from '../../../core/queue/dead-letters/store.js';
 import { MAX_ACTS, type StoredAct, type TaskLog } from '../../../core/queue/task/acts.js';
 import { readLabels } from '../../../core/queue/task/labels.js';
@@ -14,9 +16,10 @@ import type { CoreReader } from '../../../core/stores.js';
 import { isFinal, type Run } from '../../../core/tasks/contract.js';
 import { findRefusal } from '../../../core/tasks/refusals.js';
 import type { StoredAnswer } from '../../../core/tasks/rules/approvals.js';
-import { idsInScope } from '../../../core/tasks/scope.js';
+import { covers, idsInScope } from '../../../core/tasks/scope.js';
 import { resolveSourceId } from '../../../core/tasks/source-id.js';
 import { findRoot, findTasks } from '../../../core/tasks/views/list.js';
+import { selectLetters } from '../../dead-letters/find.js';
 import { assemble } from '../executions/assemble.js';
 import { causeOf } from '../executions/causes.js';
 import { readHistories } from '../executions/histories.js';
@@ -30,7 +33,7 @@ type Stores = CoreReader & { readonly scope?: Scope | undefined };
 /** The work that a query names, as far as the caller may see it. The most relevant tasks come first. */
 interface Subject {
   readonly tasks: readonly TreeTask[];
-  readonly refusals: readonly (Refusal & { readonly id?: string | undefined })[];
+  readonly refusals: readonly (Pick<Refusal, 'letter' | 'diedAt' | 'error'> & { readonly id?: string | undefined })[];
 }
 
 const MAX_EVENTS = 10_000;
@@ -103,13 +106,29 @@ async function tasksBelow(stores: Stores, id: string, tenant: string | undefined
 
 /** The newest runs come first. */
 async function findByLabels(stores: Stores, { label, since, tenant, limit }: HistoryQuery): Promise<Subject> {
+  const { scope = {} } = stores;
   const filter = { labels: readLabels(label), since: since === undefined ? undefined : Date.parse(since) };
-  const found = [];
-  for (const owner of tenant === undefined ? (stores.scope?.tenants ?? [undefined]) : [tenant])
-    found.push(...(await findTasks(stores.tasks, { ...filter, tenant: owner, outline: true, limit: limit + 1 })));
-  const places = new Map(found.map(({ id }, place) => [id, place]));
+  const mayReadLetters = await mayAccess(stores, 'deadLetters');
+  const places = new Map<string, number>();
+  const letters: DeadLetter[] = [];
+  for (const owner of tenant === undefined ? (scope.tenants ?? [undefined]) : [tenant]) {
+    const own = { ...filter, tenant: owner };
+    for (const { id } of await findTasks(stores.tasks, { ...own, outline: true, limit: limit + 1 }))
+      places.set(id, places.size);
+    if (mayReadLetters) letters.push(...(await selectLetters(stores, { ...own, unreadable: true }, limit)));
+  }
   const tasks = await visible(stores, await stores.tasks.findTreeTasks([...places.keys()]), tenant);
-  return { tasks: tasks.sort((a, b) => places.get(a.id)! - places.get(b.id)!), refusals: [] };
+  return {
+    tasks: tasks.sort((a, b) => places.get(a.id)! - places.get(b.id)!),
+    refusals: letters
+      .filter((letter) => covers(scope, letter.tenant, letter.capability))
+      .map(({ id, died_at, error, published_as }) => ({
+        letter: id,
+        diedAt: Date.parse(died_at),
+        error,
+        id: published_as?.id,
+      })),
+  };
 }
 
 async function visible(stores: Stores, tasks: readonly TreeTask[], tenant: string | undefined): Promise<TreeTask[]> {

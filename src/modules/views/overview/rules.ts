@@ -312,7 +312,9 @@ function failureNeed(group: FailureGroup, { successes, failuresAreMore, releases
   const names = subscriptions === undefined ? list(capabilities) : `subscription ${list(subscriptions)}`;
   const noun = group.isOfTasks ? 'task' : subscriptions === undefined ? 'message' : 'event';
   const what = `${failuresAreMore ? 'At least ' : ''}${count(group.count, noun)}`;
-  const died = `${what} of ${names} ${noun === 'message' ? 'could not be used' : 'died'}`;
+  // A run has no capability.
+  const whose = names === 'unknown' ? 'with a run, or without a capability,' : `of ${names}`;
+  const died = `${what} ${whose} ${noun === 'message' ? 'could not be used' : 'died'}`;
   const completed = capabilities.filter((capability) => (successes.get(capability) ?? '') > lastAt);
   const note =
     completed.length > 0

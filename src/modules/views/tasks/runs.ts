@@ -1,27 +1,46 @@
 // Lists runs and summarizes their tasks.
 
+import { splitTaskId } from '../../../base/names.js';
 import { TaskNotFound } from '../../../core/queue/task/errors.js';
 import type { RunCursor } from '../../../core/queue/task/lookup.js';
-import type { CoreReader } from '../../../core/stores.js';
+import type { CoreReader, TaskStore } from '../../../core/stores.js';
 import { isFinal, type TaskState } from '../../../core/tasks/contract.js';
 import type { RunFilter, TaskCount } from '../../../core/tasks/queries/store.js';
+import { idsOfSource } from '../../../core/tasks/source-id.js';
 import type { ListedRun, RunSummary } from './contract.js';
 
 const MAX_CAPABILITIES = 500;
+const MAX_PER_MS = 1000;
 
 /** Newest first. `from` is the previous page's `next`. */
 export async function listRuns(
   { tasks, now }: Pick<CoreReader, 'tasks' | 'now'>,
-  filter: RunFilter,
+  { sourceId, ...filter }: RunFilter & { readonly sourceId?: string | undefined },
   from?: RunCursor,
 ): Promise<{ readonly items: ListedRun[]; readonly next?: RunCursor }> {
-  const [{ runs, next }, nowMs] = await Promise.all([tasks.runs(filter, from), now()]);
+  const read = sourceId === undefined ? tasks.runs(filter, from) : runsOfSource(tasks, sourceId, filter);
+  const [{ runs, next }, nowMs] = await Promise.all([read, now()]);
   const items = runs.map(({ run, ...about }) => {
     const ends = run.finished_at === undefined ? nowMs : Date.parse(run.finished_at);
     const duration_ms = Math.max(0, ends - Date.parse(run.submitted_at));
     return { ...run, duration_ms, ...about };
   });
   return { items, ...(next && { next }) };
+}
+
+/** Few runs share a source id, so they are one page. Each is looked up in the list by its time, which applies the filter. */
+async function runsOfSource(tasks: TaskStore, sourceId: string, filter: RunFilter): ReturnType<TaskStore['runs']> {
+  const ids = new Set((await idsOfSource(tasks, sourceId, filter.tenant)).map((id) => splitTaskId(id).run));
+  const pages = await Promise.all(
+    [...ids].map(async (id) => {
+      const run = await tasks.findRun(id);
+      if (run === undefined) return [];
+      const at = Date.parse(run.submitted_at);
+      const { runs } = await tasks.runs({ ...filter, since: at, until: at + 1, limit: MAX_PER_MS });
+      return runs.filter((listed) => listed.run.id === id);
+    }),
+  );
+  return { runs: pages.flat().slice(0, filter.limit) };
 }
 
 /** Throws TASK_NOT_FOUND. */

@@ -28,6 +28,7 @@ export async function runs(output: Output, _words: Args, options: Options): Prom
     status: states as Run['status'][] | undefined,
     label,
     tenant: readTenant(text(options, 'tenant')),
+    source_id: text(options, 'sourceId'),
     alone: options.alone !== false,
     limit: readCount(text(options, 'limit') ?? '50', '--limit', 1000),
   };
