@@ -51,6 +51,16 @@ test('Monday: a dead letter is replayed, and an approval stays unanswered', asyn
   await world.advance(16 * HOUR);
   assert.deepEqual(notCompleted('mon'), ['mobile']);
   assert.equal(openedIn('mon').length, 10);
+
+  // As `muster history --label repo=ledger` tells it.
+  const history = await client.history({ labels: { repo: 'ledger' } });
+  const ofPullRequest = history!.events.filter(({ name }) => name === 'mon-ledger.pr');
+  assert.deepEqual(
+    ofPullRequest.map(({ kind }) => kind),
+    ['failed', 'died', 'replayed', 'completed'],
+  );
+  assert.match(ofPullRequest[0]!.text, /ledger has no branch 'main'/);
+  assert.deepEqual(history!.open, []);
 });
 
 test("Tuesday: tonight's run replaces Monday's, a P0 fix goes first, and an outage needs nobody", async () => {

@@ -10,6 +10,7 @@ it.each([
   ['lost with three agents, then three failures', 'dead', [3, 3], '3/3 +3 lost'],
   ['lost with six agents', 'dead', [0, 6], '0/3 +6 lost'],
   ['dead at once after it had waited many times', 'dead', [1, 0], '1/3'],
-] as const)('counts only attempts that count towards the maximum: %s', (_, status, [failed, lost], shown) =>
-  expect(attemptColumn({ status, failed_attempts: failed, max_attempts: 3, lost_attempts: lost })).toBe(shown),
-);
+] as const)('counts only attempts that count towards the maximum: %s', (_, status, [failed, lost], shown) => {
+  const attempt = failed + lost + (status === 'running' || status === 'completed' ? 1 : 0);
+  expect(attemptColumn({ status, attempt, failed_attempts: failed, max_attempts: 3, lost_attempts: lost })).toBe(shown);
+});

@@ -44,10 +44,10 @@ export async function readHistory(stores: Stores, query: HistoryQuery): Promise<
   const { id, label = [], since, limit } = query;
   if (id === undefined ? label.length === 0 : label.length > 0 || since !== undefined)
     throw InvalidInput('The history', 'it needs either an id, or labels with an optional start time');
-  const subject = id === undefined ? await findByLabels(stores, query) : await findById(stores, id, query.tenant);
+  const subject = id === undefined ? await findByLabels(stores, query) : await findById(stores, id, query);
   if (subject === undefined) return undefined;
   const ids = subject.tasks.slice(0, limit).map((task) => task.id);
-  const tasks = await stores.tasks.findTreeTasks(ids, true);
+  const tasks = inOrderOf(ids, await stores.tasks.findTreeTasks(ids, true));
   const [{ histories, isTruncated }, logs, runs, nowMs] = await Promise.all([
     readHistories(stores.workflows, tasks),
     readLogs(stores, tasks),
@@ -79,20 +79,21 @@ export async function readHistory(stores: Stores, query: HistoryQuery): Promise<
 }
 
 /** The id of a task or run always means that work. Any other word may be a source id. */
-async function findById(stores: Stores, word: string, tenant: string | undefined): Promise<Subject | undefined> {
+async function findById(stores: Stores, word: string, query: HistoryQuery): Promise<Subject | undefined> {
   const { scope } = stores;
+  const { tenant } = query;
   const isId = TASK_ID_PATTERN.test(word);
-  let tasks = isId ? await tasksBelow(stores, (await stores.tasks.survivorOf(word)) ?? word, tenant) : [];
+  let tasks = isId ? await tasksBelow(stores, (await stores.tasks.survivorOf(word)) ?? word, query) : [];
   const meant = tasks.length > 0 ? undefined : await resolveSourceId(stores.tasks, word, { scope, tenant });
-  if (meant !== undefined) tasks = await tasksBelow(stores, meant, tenant);
+  if (meant !== undefined) tasks = await tasksBelow(stores, meant, query);
   if (tasks.length > 0) return { tasks, refusals: [] };
   const refusal = isId ? await findRefusal(stores.letters, word, scope) : undefined;
   const isWanted = refusal !== undefined && refusal.tenant === (tenant ?? refusal.tenant);
   return isWanted ? { tasks, refusals: [{ ...refusal, id: word }] } : undefined;
 }
 
-/** The task or run and its descendants. Those that have completed at their first attempt come last. */
-async function tasksBelow(stores: Stores, id: string, tenant: string | undefined): Promise<TreeTask[]> {
+/** The task or run and its descendants. If they are too many, those that have met trouble come first. */
+async function tasksBelow(stores: Stores, id: string, { tenant, limit }: HistoryQuery): Promise<TreeTask[]> {
   const isNamed = (other: string): boolean => other === id || splitTaskId(other).run === id;
   const { tasks } = await readMembers(stores.tasks, await findRoot(stores.tasks, id));
   const below = tasks.filter((task) => isNamed(task.id) || task.path.some(isNamed));
@@ -101,7 +102,8 @@ async function tasksBelow(stores: Stores, id: string, tenant: string | undefined
     if (hasDied(task) || task.attempt > 1) return 1;
     return task.status === 'completed' ? 3 : 2;
   };
-  return (await visible(stores, below, tenant)).sort((a, b) => rank(a) - rank(b));
+  const shown = await visible(stores, below, tenant);
+  return shown.length > limit ? shown.sort((a, b) => rank(a) - rank(b)) : shown;
 }
 
 /** The newest runs come first. */
@@ -109,17 +111,15 @@ async function findByLabels(stores: Stores, { label, since, tenant, limit }: His
   const { scope = {} } = stores;
   const filter = { labels: readLabels(label), since: since === undefined ? undefined : Date.parse(since) };
   const mayReadLetters = await mayAccess(stores, 'deadLetters');
-  const places = new Map<string, number>();
+  const ids: string[] = [];
   const letters: DeadLetter[] = [];
   for (const owner of tenant === undefined ? (scope.tenants ?? [undefined]) : [tenant]) {
     const own = { ...filter, tenant: owner };
-    for (const { id } of await findTasks(stores.tasks, { ...own, outline: true, limit: limit + 1 }))
-      places.set(id, places.size);
+    for (const { id } of await findTasks(stores.tasks, { ...own, outline: true, limit: limit + 1 })) ids.push(id);
     if (mayReadLetters) letters.push(...(await selectLetters(stores, { ...own, unreadable: true }, limit)));
   }
-  const tasks = await visible(stores, await stores.tasks.findTreeTasks([...places.keys()]), tenant);
   return {
-    tasks: tasks.sort((a, b) => places.get(a.id)! - places.get(b.id)!),
+    tasks: await visible(stores, inOrderOf(ids, await stores.tasks.findTreeTasks(ids)), tenant),
     refusals: letters
       .filter((letter) => covers(scope, letter.tenant, letter.capability))
       .map(({ id, died_at, error, published_as }) => ({
@@ -129,6 +129,11 @@ async function findByLabels(stores: Stores, { label, since, tenant, limit }: His
         id: published_as?.id,
       })),
   };
+}
+
+function inOrderOf(ids: readonly string[], tasks: readonly TreeTask[]): TreeTask[] {
+  const byId = new Map(tasks.map((task) => [task.id, task]));
+  return ids.flatMap((id) => byId.get(id) ?? []);
 }
 
 async function visible(stores: Stores, tasks: readonly TreeTask[], tenant: string | undefined): Promise<TreeTask[]> {

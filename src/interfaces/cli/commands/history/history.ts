@@ -43,7 +43,7 @@ export function historyText(shown: History): string[] {
       '',
     ]),
     `${totalText(shown)}. ${open.length === 0 ? 'Nothing is open.' : paint.bold('Still open:')}`,
-    ...open.map(({ id, sentence }) => `  ${id}: ${sentence}`),
+    ...open.map(({ id, sentence, hint = '' }) => `  ${id}: ${sentence}${sentence.includes(hint) ? '' : ` Next: ${hint}`}`),
   ];
 }
 

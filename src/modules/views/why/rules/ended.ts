@@ -69,8 +69,7 @@ function completed({ task, nowMs }: StoredTaskSnapshot): string {
   const ranMs = msSince(task.started_at, Date.parse(task.finished_at ?? ''));
   const waitedMs = msSince(task.ready_at, Date.parse(task.started_at ?? ''));
   const by = task.agent === undefined ? '' : ` by ${task.agent}`;
-  const since = repairsOf(task) === 0 ? '' : ` since its last replay (attempt ${attemptsBegun(task)} in all)`;
-  const attempt = `attempt ${countedAttempt(task)} of ${task.max_attempts}${since}`;
+  const attempt = `attempt ${countedAttempt(task)} of ${task.max_attempts}${sinceReplay(task)}`;
   const lost =
     task.lost_attempts === 0
       ? ''
@@ -88,7 +87,7 @@ const REASONS: Readonly<Record<TaskReason, (snapshot: StoredTaskSnapshot) => str
   attempts_exhausted: (snapshot) => `${failed(snapshot)}; no attempts remain${lastError(snapshot)}`,
   not_retryable: (snapshot) =>
     budgetDeath(snapshot) ??
-    `attempt ${countedAttempt(snapshot.task)} of ${snapshot.task.max_attempts} failed with a non-retryable error${lastError(snapshot)}`,
+    `attempt ${countedAttempt(snapshot.task)} of ${snapshot.task.max_attempts} failed with a non-retryable error${sinceReplay(snapshot.task)}${lastError(snapshot)}`,
   invalid_input: (snapshot) =>
     isFaultOfCode(snapshot.task.error)
       ? `its code has used an invalid value${lastError(snapshot)}`
@@ -121,8 +120,11 @@ const REASONS: Readonly<Record<TaskReason, (snapshot: StoredTaskSnapshot) => str
 const whileWaiting = ({ task }: StoredTaskSnapshot): string => (endedByWaiting(task) ? ', while it was suspended' : '');
 
 function failed({ task }: StoredTaskSnapshot): string {
-  return `${count(task.failed_attempts, 'attempt')} of ${task.max_attempts} failed`;
+  return `${count(task.failed_attempts, 'attempt')} of ${task.max_attempts} failed${sinceReplay(task)}`;
 }
+
+const sinceReplay = (task: StoredTaskSnapshot['task']): string =>
+  repairsOf(task) === 0 ? '' : ` since its last replay (${attemptsBegun(task)} in all)`;
 
 /** Explains a task that ended before its deadline because its next attempt would have been too late. */
 function tooLate(snapshot: StoredTaskSnapshot): string {
