@@ -1,7 +1,6 @@
 // The stores of all features. A new feature adds its store to `Stores`. The type checker then requires it in
 // commonStores(), from which it also runs in memory and in the simulator.
 
-import type { Scope } from '../core/access/contract.js';
 import type { Redis } from 'ioredis';
 import type { Bus } from '../base/bus/port.js';
 import type { Postgres } from '../base/postgres/client.js';
@@ -10,6 +9,7 @@ import { redisExpiringStore } from '../base/redis/expiring.js';
 import { KeyPoll } from '../base/redis/key-poll.js';
 import { remainderIn } from '../base/redis/remainder.js';
 import { type Clock, systemClock } from '../base/time/clock.js';
+import type { Scope } from '../core/access/contract.js';
 import type { Values } from '../core/data/values/values.js';
 import { FormatStore } from '../core/formats/redis-store.js';
 import type { Chain } from '../core/journal/chain.js';

@@ -40,7 +40,10 @@ export async function runFile(stores: StoreReader, id: string, limits = LIMITS):
   // The file is meant to be shared.
   const answers = redactPayload({
     [`/api/v1/tasks/${encodeURIComponent(id)}/execution`]: execution,
-    [`/api/v1/history?id=${encodeURIComponent(id)}`]: await readHistory(stores, historyQuery.parse({ id: execution.root })),
+    [`/api/v1/history?id=${encodeURIComponent(id)}`]: await readHistory(
+      stores,
+      historyQuery.parse({ id: execution.root }),
+    ),
     [`/api/v1/budgets/${encodeURIComponent(execution.root)}`]: await unlessGone(readBudget(stores, execution.root)),
     ...responses.byPath,
   }) as Saved['answers'];

@@ -2,8 +2,8 @@
 
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import type { SubscriptionState } from '../../core/messaging/subscriptions/contract.js';
 import { extentText } from '../../core/journal/extent.js';
+import type { SubscriptionState } from '../../core/messaging/subscriptions/contract.js';
 import type { Breaker } from '../../core/policies/breakers/contract.js';
 import type { Limit } from '../../core/policies/limits/contract.js';
 import type { Lock } from '../../core/policies/locks/contract.js';

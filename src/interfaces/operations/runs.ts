@@ -137,7 +137,9 @@ export const listStoredRuns = storeQuery({
   summary: 'List runs, newest first',
   description: 'A standalone task is listed as a run of one task, with its capability.',
   input: z.strictObject({
-    status: many(run.shape.status).meta({ description: 'Only runs with this status; may be repeated. `open` selects all unfinished runs.' }),
+    status: many(run.shape.status).meta({
+      description: 'Only runs with this status; may be repeated. `open` selects all unfinished runs.',
+    }),
     label: many(z.string().min(1).max(321)).meta({
       description: 'Only runs with this label: `name=value`, or `name` for any value. If repeated, all must match.',
     }),

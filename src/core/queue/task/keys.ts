@@ -147,7 +147,10 @@ export const taskKeys = {
     'approvals',
     'zset; "<ms when the wait started> <task id>", all with score 0; tasks waiting only for an approval, either to start or in their handler',
   ),
-  history: taskKey('history', 'list; JSON of the last 20 failed or lost attempts, and of the last 100 decisions, edits, replays and earlier deaths; with the task'),
+  history: taskKey(
+    'history',
+    'list; JSON of the last 20 failed or lost attempts, and of the last 100 decisions, edits, replays and earlier deaths; with the task',
+  ),
   reviving: key(
     (run: string) => `reviving:{${run}}`,
     'list per run; during a redrive: keys of revived tasks whose dependents are not all revived yet',

@@ -72,15 +72,17 @@ export function Attempts({ attempts }: { readonly attempts: readonly PastAttempt
     <div class="part">
       <h3>Failed attempts</h3>
       <ul class="attempts">
-        {attempts.map(({ attempt: started, number: attempt = started, agent, error, started_at: from, ended_at: to }) => (
-          <li key={`${attempt} ${to}`}>
-            <span class="soft">
-              <Ago at={to} /> on {agent}
-              {from !== undefined && `, after ${duration(Date.parse(to) - Date.parse(from))}`}
-            </span>
-            <Message error={causesOf(error)[0]} />
-          </li>
-        ))}
+        {attempts.map(
+          ({ attempt: started, number: attempt = started, agent, error, started_at: from, ended_at: to }) => (
+            <li key={`${attempt} ${to}`}>
+              <span class="soft">
+                <Ago at={to} /> on {agent}
+                {from !== undefined && `, after ${duration(Date.parse(to) - Date.parse(from))}`}
+              </span>
+              <Message error={causesOf(error)[0]} />
+            </li>
+          ),
+        )}
       </ul>
     </div>
   );

@@ -73,7 +73,11 @@ export function inOrder(events: readonly DatedEvent[]): HistoryEvent[] {
 function submission({ id, submittedAt, capability, parent }: TreeTask, run: Run | undefined): Fact {
   const title = run?.name === undefined ? id === run?.id && capability : `'${run.name}'`;
   const terms = parent === undefined ? [title, labelsText(redactLabels(run?.labels ?? {}))].filter(Boolean) : [];
-  return { at: submittedAt, kind: 'submitted', text: terms.length === 0 ? 'submitted' : `submitted: ${terms.join(', ')}` };
+  return {
+    at: submittedAt,
+    kind: 'submitted',
+    text: terms.length === 0 ? 'submitted' : `submitted: ${terms.join(', ')}`,
+  };
 }
 
 /** The waits before its first attempt, and those for a budget. Any other wait is a step. */
@@ -87,7 +91,10 @@ function waitsOf({ segments }: ExecutionNode, startMs: number): Fact[] {
   });
 }
 
-function stepFact({ kind, name, state, segments, attempts, error, outcome }: ExecutionNode, startMs: number): Fact | undefined {
+function stepFact(
+  { kind, name, state, segments, attempts, error, outcome }: ExecutionNode,
+  startMs: number,
+): Fact | undefined {
   const [from, to] = [startMs + segments[0]!.from, startMs + segments.at(-1)!.to];
   const took = formatDuration(to - from);
   if (kind === 'restore') return { at: to, kind: 'step', text: name };

@@ -167,7 +167,9 @@ async function storedAnswers({ tasks }: Stores, id: string): Promise<StoredAct[]
 async function readRuns({ tasks: store, scope }: Stores, tasks: readonly TreeTask[]): Promise<Map<string, Run>> {
   const tops = tasks.filter(({ parent }) => parent === undefined);
   const byRun = Map.groupBy(tasks, ({ id }) => splitTaskId(id).run);
-  const found = await Promise.all([...new Set(tops.map(({ id }) => splitTaskId(id).run))].map((id) => store.findRun(id)));
+  const found = await Promise.all(
+    [...new Set(tops.map(({ id }) => splitTaskId(id).run))].map((id) => store.findRun(id)),
+  );
   const isShown = (run: Run): boolean => scope === undefined || byRun.get(run.id)?.length === run.total;
   return new Map(found.flatMap((run) => (run !== undefined && isShown(run) ? [[run.id, run]] : [])));
 }

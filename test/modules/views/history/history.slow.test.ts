@@ -21,7 +21,8 @@ const ask = (query: object, scope?: Scope) =>
   world.until(showHistory.run(scopedReader(stores(), scope), historyQuery.parse(query)));
 const linesOf = async (id: string) => (await ask({ id })).events.map(({ text }) => text);
 const lettersOf = (actor: string) => world.until(DeadLetters.of(world.client.instance, actor));
-const retrying = (max_attempts: number) => ({ retry: { max_attempts, base_ms: 10, cap_ms: 10 }, breaker: false }) as const;
+const retrying = (max_attempts: number) =>
+  ({ retry: { max_attempts, base_ms: 10, cap_ms: 10 }, breaker: false }) as const;
 
 const pr = capability('open-pr', retrying(2)).handle((input) => {
   const { base } = input as { base: string };
@@ -117,7 +118,10 @@ it('shows a tenant only its own work', async () => {
   const own = await ask({ label: 'team=web' }, { tenants: ['bits'] });
   expect(own.total.tasks).toBe(2);
   expect(JSON.stringify(own)).not.toContain('ledger');
-  expect(await ask({ label: 'team=web', tenant: 'acme' }, { tenants: ['bits'] })).toMatchObject({ events: [], open: [] });
+  expect(await ask({ label: 'team=web', tenant: 'acme' }, { tenants: ['bits'] })).toMatchObject({
+    events: [],
+    open: [],
+  });
   expect(await ask({ label: 'team=web' }, { capabilities: ['other'] })).toMatchObject({ events: [], open: [] });
   await expect(ask({ id: 'mon-ledger' }, { tenants: ['bits'] })).rejects.toMatchObject({ code: 'TASK_NOT_FOUND' });
 });
@@ -173,8 +177,8 @@ it('keeps the decisions about a task that fails more often than attempts are kep
 });
 
 it('counts an interrupted single attempt once', async () => {
-  const charge = capability('charge', retrying(1)).handle((_, { signal }) =>
-    new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason))),
+  const charge = capability('charge', retrying(1)).handle(
+    (_, { signal }) => new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason))),
   );
   const first = await agent('first', [charge]).start(world.client);
   const id = await start('charge');
@@ -197,5 +201,7 @@ it('says that a record has expired, and names the setting', async () => {
   await offer(capability('once').handle(() => null));
   const id = await start('once');
   await world.advance(26 * HOUR);
-  await expect(ask({ id })).rejects.toThrow(/has expired: finished work is kept for 1 d, which MUSTER_RETENTION_MS sets/);
+  await expect(ask({ id })).rejects.toThrow(
+    /has expired: finished work is kept for 1 d, which MUSTER_RETENTION_MS sets/,
+  );
 });

@@ -6,8 +6,8 @@ import { Chance } from '../../../../src/interfaces/testing/index.js';
 import { DeadLetters } from '../../../../src/modules/dead-letters/dead-letters.js';
 import { readExecution } from '../../../../src/modules/views/executions/read.js';
 import type { HistoryEvent } from '../../../../src/modules/views/history/contract.js';
-import { caseCount, testSeeds } from '../../../support/seeds.js';
 import { final, offer, useManualWorld, world } from '../../../core/worker/manual-workflows.js';
+import { caseCount, testSeeds } from '../../../support/seeds.js';
 
 useManualWorld();
 
@@ -115,7 +115,9 @@ it.each(testSeeds(caseCount(30)))('tells what has happened, with seed %d', async
   await world.advance(5000);
 
   const history = (await world.until(client.history('night')))!;
-  const told = [...ledger.keys()].map((id) => history.events.filter(({ tasks }) => tasks.includes(id)).flatMap(linesOf));
+  const told = [...ledger.keys()].map((id) =>
+    history.events.filter(({ tasks }) => tasks.includes(id)).flatMap(linesOf),
+  );
   expect(told).toEqual([...ledger.values()]);
   const times = history.events.map(({ at }) => at);
   expect(times).toEqual(times.toSorted());

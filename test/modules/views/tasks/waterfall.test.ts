@@ -4,7 +4,11 @@ import * as fc from 'fast-check';
 import { formatDuration } from '../../../../src/base/time/duration.js';
 import type { TreeTask } from '../../../../src/core/queue/task/lookup.js';
 import { TASK_STATES, type Task } from '../../../../src/core/tasks/contract.js';
-import { readTooEarly, renderWaterfall, waterfall as waterfallOf } from '../../../../src/modules/views/tasks/rules/waterfall.js';
+import {
+  readTooEarly,
+  renderWaterfall,
+  waterfall as waterfallOf,
+} from '../../../../src/modules/views/tasks/rules/waterfall.js';
 
 const start = Date.UTC(2026, 0, 1, 12);
 const time = (ms: number): string => new Date(start + ms).toISOString();

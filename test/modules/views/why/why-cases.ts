@@ -23,7 +23,7 @@ export const unfinished: readonly Case[] = [
     'unknown_id',
     'nothing is stored',
     snapshot(undefined),
-    "No task 'r1' is stored: it was never accepted, or its retention period has expired.",
+    "No task 'r1' is stored: it was never accepted, or its retention period has expired (MUSTER_RETENTION_MS).",
   ],
   [
     'unknown_id',

@@ -20,7 +20,9 @@ export async function history(output: Output, [id]: Args, options: Options): Pro
   return withStores(async (stores) => {
     if (id !== undefined && TASK_ID_PATTERN.test(id)) await pendingTasksOf(stores).awaitAll([id]);
     const found = await showHistory.run(stores, query);
-    output.redactedResult(found, (shown) => (shown.events.length === 0 ? 'No work has these labels.' : historyText(shown)));
+    output.redactedResult(found, (shown) =>
+      shown.events.length === 0 ? 'No work has these labels.' : historyText(shown),
+    );
     if (found.truncated) output.note('Some tasks or events are omitted. Raise --limit, or name a single task.');
     if (id !== undefined) return;
     const kept = formatDuration((await stores.retention.policy()).tasksMs);
@@ -43,7 +45,9 @@ export function historyText(shown: History): string[] {
       '',
     ]),
     `${totalText(shown)}. ${open.length === 0 ? 'Nothing is open.' : paint.bold('Still open:')}`,
-    ...open.map(({ id, sentence, hint = '' }) => `  ${id}: ${sentence}${sentence.includes(hint) ? '' : ` Next: ${hint}`}`),
+    ...open.map(
+      ({ id, sentence, hint = '' }) => `  ${id}: ${sentence}${sentence.includes(hint) ? '' : ` Next: ${hint}`}`,
+    ),
   ];
 }
 

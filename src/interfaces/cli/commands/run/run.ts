@@ -3,9 +3,9 @@
 import type { Client } from '../../../../app/client/client.js';
 import { describeError } from '../../../../base/errors/describe.js';
 import { compact } from '../../../../base/objects.js';
+import { count } from '../../../../base/wording.js';
 import type { Run, Task } from '../../../../core/tasks/contract.js';
 import { isSkipped } from '../../../../core/tasks/contract.js';
-import { count } from '../../../../base/wording.js';
 import { attemptsBegun } from '../../../../core/tasks/rules/attempt-count.js';
 import { stateNameOf } from '../../../../core/tasks/rules/state-names.js';
 import { readDuration } from '../../input/option-values.js';
@@ -93,8 +93,7 @@ export function runText(state: Run | undefined, tasks: readonly Task[]): string[
   ];
 }
 
-const repairsText = ({ repairs }: Run): string =>
-  repairs === undefined ? '' : `, after ${count(repairs, 'repair')}`;
+const repairsText = ({ repairs }: Run): string => (repairs === undefined ? '' : `, after ${count(repairs, 'repair')}`);
 
 function termsText({ name, priority, deadline_at: deadline, replaced_by: successor }: Run): string[] {
   const terms = [name, priority, deadline && `deadline ${deadline}`, successor && `replaced by ${successor}`];

@@ -20,7 +20,13 @@ import { chainText } from '../../../../core/queue/task/untrusted/rules.js';
 import type { GivenApproval } from '../../../../core/tasks/approvals/contract.js';
 import type { PastAttempt, Task } from '../../../../core/tasks/contract.js';
 import { findRefusal, refusedOutcome } from '../../../../core/tasks/refusals.js';
-import { attemptColumn, attemptsBegun, countedAttempt, deathsOf, repairsOf } from '../../../../core/tasks/rules/attempt-count.js';
+import {
+  attemptColumn,
+  attemptsBegun,
+  countedAttempt,
+  deathsOf,
+  repairsOf,
+} from '../../../../core/tasks/rules/attempt-count.js';
 import { errorLine } from '../../../../core/tasks/rules/error-line.js';
 import { countsByName, stateNameOf } from '../../../../core/tasks/rules/state-names.js';
 import { findBySourceId, matchesText, resolveSourceId } from '../../../../core/tasks/source-id.js';
@@ -216,7 +222,8 @@ function attemptCountText(task: Task): string {
   const [all, counted] = [attemptsBegun(task), countedAttempt(task)];
   const others = lost === 0 || all === counted ? '' : `; ${lost} more lost with their agent, which do not count`;
   const current = `${counted} of ${max}, ${failed} failed${others}`;
-  if (repairsOf(task) > 0) return `${all} in all, with ${count(deathsOf(task), 'death')}; since the last repair ${current}`;
+  if (repairsOf(task) > 0)
+    return `${all} in all, with ${count(deathsOf(task), 'death')}; since the last repair ${current}`;
   return all > counted + lost ? `${all} in all; towards its limit ${current}` : current;
 }
 
@@ -277,7 +284,10 @@ function taskText(task: ShownTask): string[] {
     ['result', task.result_blob ? `${blobText(task.result_blob)}; --json prints it` : json(task.result)],
     ['supplied result', supplied?.result_blob ? blobText(supplied.result_blob) : json(supplied?.result)],
     ...errorPairs(task.error),
-    ...task.attempts.map((attempt): [string, string] => [`attempt ${attempt.number ?? attempt.attempt}`, attemptText(attempt)]),
+    ...task.attempts.map((attempt): [string, string] => [
+      `attempt ${attempt.number ?? attempt.attempt}`,
+      attemptText(attempt),
+    ]),
     ['history', repairsOf(task) > 0 ? `muster history ${task.id}` : undefined],
   ]);
 }

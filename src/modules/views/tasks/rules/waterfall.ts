@@ -18,7 +18,12 @@ const MAX_AFTER = 100;
  * Rows are ordered by when their tasks last became ready. An unfinished task extends to `nowMs`. `startedAt` is the
  * run's submission time, and defaults to that of the earliest task. `timed`: the same tasks, with their details.
  */
-export function waterfall(tasks: readonly Task[], timed: readonly TreeTask[], nowMs: number, startedAt?: string): Waterfall {
+export function waterfall(
+  tasks: readonly Task[],
+  timed: readonly TreeTask[],
+  nowMs: number,
+  startedAt?: string,
+): Waterfall {
   const submitted = startedAt === undefined ? tasks.map((task) => task.submitted_at) : [startedAt];
   const startMs = submitted.reduce((first, time) => Math.min(first, Date.parse(time)), nowMs);
   const ended = new Set(tasks.filter(({ status }) => isFinal(status)).flatMap(({ id, key }) => [id, key]));
@@ -48,7 +53,8 @@ function toRow(task: Task, ended: ReadonlySet<string>, segments: Segment[]): Wat
     status: task.status,
     reason: task.reason,
     attempt: task.attempt,
-    resumptions: (task.suspensions ?? task.interruptions) === undefined ? undefined : task.attempt - attemptsBegun(task),
+    resumptions:
+      (task.suspensions ?? task.interruptions) === undefined ? undefined : task.attempt - attemptsBegun(task),
     agent: task.agent,
     after: task.after.slice(0, MAX_AFTER).map((edge) => edge.task),
     waiting_for: task.waiting_for.filter((target) => !ended.has(target)),

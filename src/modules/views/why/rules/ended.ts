@@ -9,7 +9,12 @@ import { retiredText } from '../../../../core/queue/task/rules/of-workflow.js';
 import { COMPLETED_BY_REQUEST, MESSAGE_EXPIRED } from '../../../../core/queue/task/rules/states.js';
 import { isSkipped, TASK_REASONS, type TaskReason } from '../../../../core/tasks/contract.js';
 import { isFaultOfCode, supersededAdvice } from '../../../../core/tasks/replay/advice.js';
-import { attemptsBegun, countedAttempt, endedByWaiting, repairsOf } from '../../../../core/tasks/rules/attempt-count.js';
+import {
+  attemptsBegun,
+  countedAttempt,
+  endedByWaiting,
+  repairsOf,
+} from '../../../../core/tasks/rules/attempt-count.js';
 import { quotedFailure, withoutStepIds } from '../../../../core/tasks/rules/error-line.js';
 import { stateName } from '../../../../core/tasks/rules/state-names.js';
 import { budgetDeath } from './budget.js';
