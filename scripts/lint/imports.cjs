@@ -23,6 +23,8 @@ const LAYERS = [
     'core',
     'pending-work.ts permissions.ts ledger journal data/blobs data/values messaging/events access registry',
   ),
+  // A dead letter states the number of attempts that every view shows.
+  'core/tasks/rules/attempt-count.ts',
   // The kernel, for which kernel.cjs has further rules.
   'core/queue',
   below('core/policies', 'releases breakers'),
@@ -46,6 +48,8 @@ const LAYERS = [
   'app/redis-permissions.ts',
   ...below('integrations', 'ai/models ai/history ai/web langgraph/graphs'),
   ...below('modules', 'database dead-letters backlog'),
+  // Every view places a task in time by these.
+  ...below('modules/views/executions', 'causes.ts step-record.ts segments.ts'),
   ...below('modules/views', 'tree tasks why'),
   ...below('modules/views', 'audit throughput'),
   ...below('modules/collaboration', 'threads handoffs votes'),
@@ -58,7 +62,7 @@ const LAYERS = [
   below('modules/views', 'backlog overview'),
   ...below('modules/views', 'search approvals'),
   'modules/automation/notifications',
-  ...below('modules/views', 'executions details'),
+  ...below('modules/views', 'executions details history'),
   ...below('modules/storage', 'partitions archive configuration recovery retention'),
   'modules/tenancy/tenants',
 

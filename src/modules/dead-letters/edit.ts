@@ -14,10 +14,10 @@ import { deadLetterIdOf, parseDeadLetterId } from '../../core/queue/dead-letters
 import { keyOf } from '../../core/queue/dead-letters/store.js';
 import { changesInput } from '../../core/tasks/replay/ancestry.js';
 import { isInScope } from '../../core/tasks/scope.js';
+import { changesBetween } from './changes.js';
 import { addToJournal, type LetterDeps, type LetterWithBody, readBodies, selectLetters } from './find.js';
 import { parametersOf, withInput, withoutLargeInput } from './large-input.js';
 import { noticeOf } from './notice.js';
-import { changesBetween } from './rules/changes.js';
 import { schemaChecks } from './schema.js';
 
 /** How long to wait for other consumers of the queue. Short, because a person is waiting for the response. */

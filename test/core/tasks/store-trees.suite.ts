@@ -161,14 +161,14 @@ export function testTrees(stage: () => Stage): void {
       const { tasks } = await store.treeTasks('r', { limit: 10, withDetails: true });
       const failed = {
         readyAt: start,
-        failures: 1,
+        attempts: 1,
         past: [{ attempt: 1, began: start + 5, at: start + 5 }],
         error: ERROR,
       };
       expect(tasks.map(({ details }) => details)).toMatchObject([
         failed,
         failed,
-        { after: ['a', 'b'], failures: 0, past: [], error: { code: 'DEPENDENCY_FAILED' } },
+        { after: ['a', 'b'], attempts: 0, past: [], error: { code: 'DEPENDENCY_FAILED' } },
         { after: [], gate: 'schedule', error: undefined },
       ]);
     });

@@ -9,8 +9,8 @@ import { attemptColumn } from '../../../../src/core/tasks/rules/attempt-count.js
 import { historyText } from '../../../../src/interfaces/cli/commands/history/history.js';
 import { showHistory } from '../../../../src/interfaces/operations/history.js';
 import { listStoredRuns } from '../../../../src/interfaces/operations/runs.js';
+import { changesBetween } from '../../../../src/modules/dead-letters/changes.js';
 import { DeadLetters } from '../../../../src/modules/dead-letters/dead-letters.js';
-import { changesBetween } from '../../../../src/modules/dead-letters/rules/changes.js';
 import { historyQuery } from '../../../../src/modules/views/history/contract.js';
 import { delay, HOUR, offer, start, useManualWorld, world } from '../../../core/worker/manual-workflows.js';
 

@@ -15,9 +15,10 @@ const MAX_NAME_WIDTH = 40;
 
 export async function history(output: Output, [id]: Args, options: Options): Promise<void> {
   const { label, tenant, limit } = options;
-  const since = optional(options, 'since', (typed, flag) => readPastTime(typed, flag, Date.now()).toISOString());
-  const query = checked(showHistory, { id, label, since, tenant, limit }, 'The history');
   return withStores(async (stores) => {
+    const nowMs = await stores.now();
+    const since = optional(options, 'since', (typed, flag) => readPastTime(typed, flag, nowMs).toISOString());
+    const query = checked(showHistory, { id, label, since, tenant, limit }, 'The history');
     if (id !== undefined && TASK_ID_PATTERN.test(id)) await pendingTasksOf(stores).awaitAll([id]);
     const found = await showHistory.run(stores, query);
     output.redactedResult(found, (shown) =>

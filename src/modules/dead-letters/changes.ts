@@ -1,8 +1,8 @@
-// Lists the values that an edit has changed, for the history of the task. Pure functions.
+// Lists the values that an edit has changed, for the history of the task.
 import { isDeepStrictEqual } from 'node:util';
-import { clip } from '../../../base/clip.js';
-import { redactPayload } from '../../../base/telemetry/redact.js';
-import type { ValueChange } from '../../../core/queue/task/acts.js';
+import { clip } from '../../base/clip.js';
+import { redactPayload } from '../../base/telemetry/redact.js';
+import type { ValueChange } from '../../core/queue/task/acts.js';
 
 const MAX_CHANGES = 20;
 const MAX_LENGTH = 200;
