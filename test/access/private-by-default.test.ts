@@ -42,6 +42,7 @@ it.each<[string, (filter: object) => Promise<unknown>, string[]]>([
   ['conversations.list', (filter) => client.conversations.list(filter), ['tenant', 'owner']],
   ['tasks', (filter) => client.tasks(filter), ['tenant', 'labels', 'root', 'run', 'parent']],
   ['getReadyTasks', (filter) => client.getReadyTasks(filter), ['labels']],
+  ['history', (filter) => client.history({ labels: { a: 'b' }, ...filter }), ['tenant', 'labels']],
   ['approvals', (filter) => client.approvals(filter), ['tenant']],
   ['costs', (filter) => client.costs(filter), ['tenant', 'label', 'root']],
   ['workflows.list', (filter) => client.workflows.list(filter), ['tenant']],

@@ -84,6 +84,7 @@ export async function sdkCalls(admin: Client, name: string): Promise<Calls> {
     tasks: (c) => Promise.all([c.tasks(), c.tasks({ states: ['dead'] }), c.tasks({ labels: { name } })]),
     getReadyTasks: (c) => c.getReadyTasks(),
     tree: (c) => Promise.all([c.tree(dead), c.tree(waiting)]),
+    history: (c) => Promise.all([c.history(dead), c.history(waiting), c.history({ labels: { name } })]),
     agents: (c) => c.agents(),
     request: (c) => c.request('ann', 'echo'),
     ask: (c) => c.ask('any', 'echo'),

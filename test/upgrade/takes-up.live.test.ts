@@ -125,6 +125,8 @@ describe.each(RELEASES)('the data of release %s', (release) => {
     const isSame = (seen: unknown): boolean => JSON.stringify(seen) === JSON.stringify(wanted);
     const seen = await eventually(ends, isSame, { withinMs: 120_000 }).catch(ends);
     expect(seen).toEqual(wanted);
+    const history = await w.client.history(named('dead, its letter not written'));
+    expect(history!.events.map(({ kind }) => kind).join(' ')).toMatch(/^submitted .*failed died replayed .*completed$/);
   });
 
   it('continues schedules and runs', async () => {

@@ -280,6 +280,7 @@ describe('every operation', () => {
     expect((await call('showTask', { path: { task_id: made.id } })).body.status).toBe('completed');
     expect((await call('whyTask', { path: { task_id: made.id } })).body.reason).toBe('completed');
     expect((await call('showExecution', { path: { task_id: made.id } })).body.nodes).toMatchObject([{ id: made.id }]);
+    expect((await call('showHistory', { query: { id: made.id } })).body.total.tasks).toBe(1);
     expect((await call('showTaskTree', { path: { task_id: made.id } })).body.nodes).toMatchObject([{ id: made.id }]);
 
     const stumble = { capability: 'stumble', retry: { base_ms: 1 } };
