@@ -85,6 +85,11 @@ const DOCKER = 'They need a Docker engine.';
 
 export const EXEMPTIONS: readonly Exemption[] = [
   {
+    reason: 'It shows a night of a fleet, and the repair on the next morning.',
+    instead: 'interfaces/cli/history.live.test.ts',
+    blocks: [['guides/task-trees', 'muster history --label']],
+  },
+  {
     reason: 'They install a checkout or a project from a registry, which takes minutes.',
     instead: 'e2e/init.full.test.ts',
     blocks: [['start/install', 'muster init worker']],

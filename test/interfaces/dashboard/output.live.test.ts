@@ -42,7 +42,6 @@ describeInBrowser('the task panel', () => {
       const history = page.getByRole('region', { name: 'History' });
       await history.getByText('attempt 1 failed: overloaded').waitFor();
       await history.getByText('Nothing is open.').waitFor();
-      await page.screenshot({ path: '/tmp/history-shot.png' });
       expect([await inaccessible(page), faults]).toEqual([[], []]);
     } finally {
       gate.emit('fail');
