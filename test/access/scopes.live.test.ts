@@ -186,6 +186,7 @@ describe("another tenant's work", () => {
       label: ['note'],
       // A caller reads back the names that it has chosen, so they must not be foreign ids.
       step: ['note'],
+      agent_name: ['Eve'],
       to: ['nobody'],
       order_key: ['x'],
       requires: ['gpu'],
