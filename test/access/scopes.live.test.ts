@@ -186,7 +186,6 @@ describe("another tenant's work", () => {
       label: ['note'],
       // A caller reads back the names that it has chosen, so they must not be foreign ids.
       step: ['note'],
-      agent_name: ['Eve'],
       to: ['nobody'],
       order_key: ['x'],
       requires: ['gpu'],
@@ -200,6 +199,8 @@ describe("another tenant's work", () => {
     const unreached: string[] = [];
     // Each scope has its own checkpoint threads, and reads back the generated ids that it has saved there.
     let saved = '';
+    // An agent reads back its own card in the same way.
+    let registered = '';
     // The last test of this block reads the events.
     for (const route of ROUTES.filter(({ role, tag }) => role !== 'anyone' && tag !== 'events')) {
       const statuses = new Set<number>();
@@ -209,6 +210,7 @@ describe("another tenant's work", () => {
         const { what, body } = requestFor(route, chance, (field) => POOLS[field] ?? ids);
         const sent = `${decodeURIComponent(what)} ${JSON.stringify(body)}`;
         if (route.path.startsWith('/api/v1/checkpoints/') && route.id !== 'findCheckpoint') saved += sent;
+        if (route.id === 'registerAgent') registered += sent;
         // The stream of an unfinished task does not end.
         if (route.path.endsWith('/stream') && sent.includes(mine[0]!)) continue;
         for (const who of ['bits', 'team', 'eve', 'unscoped'] as const) {
@@ -216,7 +218,7 @@ describe("another tenant's work", () => {
           if (who === 'unscoped' && route.scope === undefined && route.method !== 'GET') continue;
           const { status, text } = await ask(who, what, body);
           if (who !== 'unscoped') statuses.add(status);
-          const known = route.id === 'findCheckpoint' ? sent + saved : sent;
+          const known = sent + ({ findCheckpoint: saved, listAgents: registered }[route.id] ?? '');
           const shown = [MARKER, ...foreign].filter((one) => text.includes(one) && !known.includes(one.split(':')[0]!));
           if (shown.length > 0 || status === 500) {
             const from = Math.max(0, text.indexOf(shown[0] ?? '') - 200);
