@@ -26,7 +26,7 @@ import { readHistories } from '../executions/histories.js';
 import { readMembers } from '../tree/read.js';
 import { explain, sharingReads } from '../why/read.js';
 import type { History, HistoryQuery } from './contract.js';
-import { type DatedEvent, eventsOf, inOrder } from './events.js';
+import { type DatedEvent, eventsOf, inOrder } from './story.js';
 
 type Stores = CoreReader & { readonly scope?: Scope | undefined };
 
