@@ -54,13 +54,14 @@ async function addWork(client, size) {
     longWorkflow: (await client.submit('flow', { steps: size / 5, waits: true })).id,
     queued: await times(size, async (n) => (await client.submit('unoffered', { n })).id),
     approvals: await times(size / 5, async (n) => (await client.submit('echo', { n }, { requiresApproval: true })).id),
+    labeled: await ended('broken', {}, { labels: { repo: 'ledger' } }),
     budgeted: await ended('echo', {}, { budget: { usd: 1 } }),
   };
   await times(size / 5, (n) => client.submit('echo', { n }, { delayMs: HOUR_MS }));
   const signal = AbortSignal.timeout(LIMIT_MS);
   const isSettled = async () =>
     (await client.task(ids.longWorkflow)).status === 'suspended' &&
-    (await client.instance.ports.letters.count()) >= size + 2;
+    (await client.instance.ports.letters.count()) >= size + 3;
   while (!(await isSettled())) await pause(100, undefined, { signal });
   await worker.stop();
   return ids;

@@ -70,6 +70,7 @@ export const CLIENT_EFFECTS: Effects<typeof ARITIES.client> = {
   tasks: 'read',
   getReadyTasks: 'read',
   tree: 'read',
+  history: 'read',
   runState: 'read',
   agents: 'read',
   request: REQUEST,

@@ -10,7 +10,7 @@ import { ownersOfParent } from '../../core/queue/submit/parent.js';
 import { TaskNotFound } from '../../core/queue/task/errors.js';
 import { readLabels } from '../../core/queue/task/labels.js';
 import type { TaskStore } from '../../core/stores.js';
-import { type Run, run, runSpec } from '../../core/tasks/contract.js';
+import { type Run, run, runSpec, sourceId } from '../../core/tasks/contract.js';
 import { taskNotFound } from '../../core/tasks/refusals.js';
 import { listedRun, runSummary, waterfall } from '../../modules/views/tasks/contract.js';
 import { listRuns, summarize } from '../../modules/views/tasks/runs.js';
@@ -137,19 +137,24 @@ export const listStoredRuns = storeQuery({
   summary: 'List runs, newest first',
   description: 'A standalone task is listed as a run of one task, with its capability.',
   input: z.strictObject({
-    status: many(run.shape.status).meta({ description: 'Only runs with this status; may be repeated.' }),
+    status: many(run.shape.status).meta({
+      description: 'Only runs with this status; may be repeated. `open` selects all unfinished runs.',
+    }),
     label: many(z.string().min(1).max(321)).meta({
       description: 'Only runs with this label: `name=value`, or `name` for any value. If repeated, all must match.',
     }),
     tenant: tenantFilter.meta({ description: 'Only runs whose tasks all belong to this tenant.' }),
+    source_id: sourceId.optional().meta({ description: 'Only the runs with this message id or idempotency key.' }),
     alone: flag.meta({ description: 'Set to false to exclude standalone tasks.' }),
     ...pageQuery,
   }),
   output: page('RunPage', listedRun),
   answer: 'A page of runs.',
-  async run(stores, { status: states, label, cursor, ...filter }) {
+  async run(stores, { status, label, source_id, cursor, ...rest }) {
+    const states = status?.includes('open') ? [...status, 'running' as const] : status;
+    const filter = { ...rest, states, labels: readLabels(label), sourceId: source_id };
     const from = fromCursor('runs', placeOfRun, cursor);
-    const { items, next } = await listRuns(stores, { ...filter, states, labels: readLabels(label) }, from);
+    const { items, next } = await listRuns(stores, filter, from);
     return { items, ...(next && { next: toCursor('runs', next) }) };
   },
 });

@@ -38,6 +38,10 @@ describeInBrowser('the task panel', () => {
         `The answer is ${MARKUP}.`,
         '{"source":"wiki"}',
       ]);
+      await page.getByRole('button', { name: 'History', exact: true }).click();
+      const history = page.getByRole('region', { name: 'History' });
+      await history.getByText('attempt 1 failed: overloaded').waitFor();
+      await history.getByText('Nothing is open.').waitFor();
       expect([await inaccessible(page), faults]).toEqual([[], []]);
     } finally {
       gate.emit('fail');

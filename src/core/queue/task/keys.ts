@@ -148,7 +148,10 @@ export const taskKeys = {
     'approvals',
     'zset; "<ms when the wait started> <task id>", all with score 0; tasks waiting only for an approval, either to start or in their handler',
   ),
-  history: taskKey('history', 'list; JSON of the last 20 failed or lost attempts; with the task'),
+  history: taskKey(
+    'history',
+    'list; JSON of the last 20 failed or lost attempts, and of the last 100 decisions, edits, replays and earlier deaths; with the task',
+  ),
   reviving: key(
     (run: string) => `reviving:{${run}}`,
     'list per run; during a redrive: keys of revived tasks whose dependents are not all revived yet',
@@ -337,6 +340,7 @@ export const queueFields = {
   ),
   waits_for_breaker: text('wb', 'the breaker of a service; it does not run again while that is open'),
   suspensions: number('sn', 'attempts that ended in a suspension'),
+  interruptions: number('itr', 'attempts that only reported that its single attempt was interrupted'),
   suspended_at: time('st', 'ms when it was last suspended'),
   awaited: flag('aw', '1: suspended tasks are or were waiting for it'),
   resumes_on: text('ro', 'all or any: how many of its targets a suspended task waits for'),
@@ -381,6 +385,7 @@ export const queueRunFields = {
   total: number('n', 'number of its tasks'),
   done: number('done', 'number of its tasks that ended'),
   failed: number('bad', 'number of its tasks that are dead or cancelled, except the skipped ones'),
+  repairs: number('rep', 'number of times that one of its dead tasks was replayed, skipped or completed'),
   digest: text('dg', 'digest of the submission, to detect a repeat'),
   owner: text('o', 'instance that submitted it and is notified when it ends'),
   submitted_at: time('t0', 'ms when it was stored'),

@@ -207,6 +207,11 @@ export async function answers(client: Client, roots: readonly string[]): Promise
       [`members ${root}`]: async () => members,
       [`tree ${root}`]: () => client.tree(root),
       [`timeline ${root}`]: () => readExecution(stores, root),
+      [`history ${root}`]: async () => {
+        // The explanations say how long ago a task ended.
+        const { open, ...history } = (await client.history(root))!;
+        return { ...history, open: open.map(({ id, reason }) => [id, reason]) };
+      },
       [`run ${root}`]: () => Promise.all([client.runState(root), tasks.runTasks(root), client.tasks({ run: root })]),
       [`counts ${root}`]: async () => (await tasks.countTasks(root)).map((count) => JSON.stringify(count)).sort(),
       [`run outcome ${root}`]: () => client.runOutcome(root),

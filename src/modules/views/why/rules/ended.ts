@@ -9,7 +9,12 @@ import { retiredText } from '../../../../core/queue/task/rules/of-workflow.js';
 import { COMPLETED_BY_REQUEST, MESSAGE_EXPIRED } from '../../../../core/queue/task/rules/states.js';
 import { isSkipped, TASK_REASONS, type TaskReason } from '../../../../core/tasks/contract.js';
 import { isFaultOfCode, supersededAdvice } from '../../../../core/tasks/replay/advice.js';
-import { attemptsBegun, countedAttempt, endedByWaiting } from '../../../../core/tasks/rules/attempt-count.js';
+import {
+  attemptsBegun,
+  countedAttempt,
+  endedByWaiting,
+  repairsOf,
+} from '../../../../core/tasks/rules/attempt-count.js';
 import { quotedFailure, withoutStepIds } from '../../../../core/tasks/rules/error-line.js';
 import { stateName } from '../../../../core/tasks/rules/state-names.js';
 import { budgetDeath } from './budget.js';
@@ -65,11 +70,11 @@ function explainEnd(snapshot: StoredTaskSnapshot): Explained {
 
 function completed({ task, nowMs }: StoredTaskSnapshot): string {
   if (task.reason === COMPLETED_BY_REQUEST)
-    return `Completed ${durationSince(task.finished_at, nowMs)} ago: an operator supplied its result; 'muster journal --object ${task.id}' shows who, and why`;
+    return `Completed ${durationSince(task.finished_at, nowMs)} ago: an operator supplied its result; 'muster history ${task.id}' shows who, and why`;
   const ranMs = msSince(task.started_at, Date.parse(task.finished_at ?? ''));
   const waitedMs = msSince(task.ready_at, Date.parse(task.started_at ?? ''));
   const by = task.agent === undefined ? '' : ` by ${task.agent}`;
-  const attempt = `attempt ${countedAttempt(task)} of ${task.max_attempts}`;
+  const attempt = `attempt ${countedAttempt(task)} of ${task.max_attempts}${sinceReplay(task)}`;
   const lost =
     task.lost_attempts === 0
       ? ''
@@ -87,7 +92,7 @@ const REASONS: Readonly<Record<TaskReason, (snapshot: StoredTaskSnapshot) => str
   attempts_exhausted: (snapshot) => `${failed(snapshot)}; no attempts remain${lastError(snapshot)}`,
   not_retryable: (snapshot) =>
     budgetDeath(snapshot) ??
-    `attempt ${countedAttempt(snapshot.task)} of ${snapshot.task.max_attempts} failed with a non-retryable error${lastError(snapshot)}`,
+    `attempt ${countedAttempt(snapshot.task)} of ${snapshot.task.max_attempts} failed with a non-retryable error${sinceReplay(snapshot.task)}${lastError(snapshot)}`,
   invalid_input: (snapshot) =>
     isFaultOfCode(snapshot.task.error)
       ? `its code has used an invalid value${lastError(snapshot)}`
@@ -120,8 +125,11 @@ const REASONS: Readonly<Record<TaskReason, (snapshot: StoredTaskSnapshot) => str
 const whileWaiting = ({ task }: StoredTaskSnapshot): string => (endedByWaiting(task) ? ', while it was suspended' : '');
 
 function failed({ task }: StoredTaskSnapshot): string {
-  return `${count(task.failed_attempts, 'attempt')} of ${task.max_attempts} failed`;
+  return `${count(task.failed_attempts, 'attempt')} of ${task.max_attempts} failed${sinceReplay(task)}`;
 }
+
+const sinceReplay = (task: StoredTaskSnapshot['task']): string =>
+  repairsOf(task) === 0 ? '' : ` since its last replay (${attemptsBegun(task)} in all)`;
 
 /** Explains a task that ended before its deadline because its next attempt would have been too late. */
 function tooLate(snapshot: StoredTaskSnapshot): string {
