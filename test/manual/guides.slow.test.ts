@@ -311,6 +311,21 @@ it('a task is routed by load, with the label of its kind', async () => {
   expect(await result(task!.id)).toBe('go');
 });
 
+it('a task gets labels from its input and its handler', async () => {
+  const { upgrade } = await follow(example('guides/task-trees', 'labelFields'), 'upgrade', { ownerOf: () => 'core' });
+  await offer(upgrade);
+  const { id } = await world.client.submit('upgrade', { repo: 'ledger' });
+  await result(id);
+  expect(await world.client.tasks({ labels: { repo: 'ledger', owner: 'core' } })).toMatchObject([{ id }]);
+});
+
+it("a listener's client submits for the tenant of the event", async () => {
+  await follow(example('guides/tenants', 'order.paid'), '');
+  await world.client.publish('order.paid', {}, { tenant: 'acme' });
+  await world.advance(1000);
+  expect(await world.client.tasks({ capability: 'invoice' })).toMatchObject([{ tenant: 'acme' }]);
+});
+
 it("a capability's breaker is tuned or disabled", async () => {
   const declared: Untyped[] = [];
   const declare = (...definition: Parameters<typeof capability>) => declared.push(capability(...definition));

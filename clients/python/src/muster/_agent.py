@@ -227,7 +227,17 @@ class Agent(Listeners):
                 self._processes.add(signature.name, function)
                 invoke = self._processes.invoke
             record = _record(
-                signature, description, tags, retry, expose, untrusted, limits, label_fields, route_by, expiration, breaker
+                signature,
+                description,
+                tags,
+                retry,
+                expose,
+                untrusted,
+                limits,
+                label_fields,
+                route_by,
+                expiration,
+                breaker,
             )
             if timeout is not None:
                 record = {**record, "timeout_ms": seconds(timeout) * 1000}
@@ -300,7 +310,17 @@ class Agent(Listeners):
             workflow = Workflow(name or function.__name__, {version: function, **(previous or {})}, strict, renew_keys)
             tagged = [*tags, "workflow"]
             record = _record(
-                workflow.signature, description, tagged, retry, expose, untrusted, limits, label_fields, route_by, expiration, breaker
+                workflow.signature,
+                description,
+                tagged,
+                retry,
+                expose,
+                untrusted,
+                limits,
+                label_fields,
+                route_by,
+                expiration,
+                breaker,
             )
             record["workflow_versions"] = [version, *(previous or {})]
             self._offer(Offer(record, workflow.invoke))

@@ -1,5 +1,5 @@
 // Work gets its tenant only from an argument or a bound client, and a tenant does not run without its budget.
-import { capability, type ListenerContext, workflow } from 'muster';
+import { capability, type ListenerContext, type TopicEvent, workflow } from 'muster';
 import { delay, offer, outcome, result, start, useManualWorld, world } from '../../../core/worker/manual-workflows.js';
 
 useManualWorld();
@@ -14,7 +14,7 @@ describe('listeners that share a queue', () => {
     await offer(invoice);
     const jobs: (() => Promise<void>)[] = [];
     const errors: string[] = [];
-    const listener = async ({ data }: { data?: unknown }, context: ListenerContext) => {
+    const listener = async ({ data }: TopicEvent, context: ListenerContext) => {
       jobs.push(() =>
         job(String(data), context).then(
           () => undefined,
