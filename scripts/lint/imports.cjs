@@ -55,7 +55,7 @@ const LAYERS = [
   ...below('modules/collaboration', 'threads handoffs votes'),
   'modules/automation/patterns',
   ...below('modules/collaboration', 'coordination sessions'),
-  'integrations/chat/conversations',
+  below('integrations/chat', 'conversations protocol.ts'),
   ...below('modules/tenancy', 'server-users exposure tenants/erased.ts'),
   ...below('modules/automation', 'triggers autonomy releases'),
   // One layer: stuck work is reported as items of the overview.

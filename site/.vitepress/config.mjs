@@ -43,6 +43,11 @@ export default defineConfig({
   // The search index is one large chunk, which loads when the search opens.
   vite: { build: { chunkSizeWarningLimit: 4000 } },
   themeConfig: {
+    nav: [
+      { text: 'Install', link: '/start/install' },
+      { text: 'Choosing a feature', link: '/start/choosing' },
+      { text: 'Troubleshooting', link: '/operations/troubleshooting' },
+    ],
     sidebar: sidebar(),
     outline: [2, 3],
     search: {

@@ -15,6 +15,7 @@ export const lockLookupOf = ({ instance }: Owner): Pick<Stores['locks'], 'find'>
 export const chatDepsOf = ({ instance }: Owner): ChatDeps => ({
   conversations: instance.ports.conversations,
   tasks: instance.ports.tasks,
+  agents: instance.ports.agents,
   histories: historiesOf({ instance }),
   output: instance,
   clock: instance.ports.clock,

@@ -14,7 +14,7 @@ FROM node:26-bookworm-slim
 # The kernel drops the signals of PID 1 until it has installed handlers, so tini is PID 1.
 RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
 ENV NODE_ENV=production MUSTER_METRICS_HOST=0.0.0.0 MUSTER_METRICS_PORT=9464 \
-    PATH=/app/node_modules/.bin:$PATH TINI_SUBREAPER=1 NEXT_TELEMETRY_DISABLED=1
+    PATH=/app/node_modules/.bin:$PATH TINI_SUBREAPER=1 NEXT_TELEMETRY_DISABLED=1 SHOP_FILE=/tmp/shop.sqlite
 WORKDIR /app
 COPY --from=build /app ./
 # A new volume for blobs takes the owner of its mount point.

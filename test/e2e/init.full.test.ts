@@ -135,7 +135,7 @@ import { authorize as placeholder } from './placeholder.ts';
 export { LOGIN_NOTICE } from './placeholder.ts';
 export function authorize(request: Request) {
   const user = request.headers.get('cookie')?.match(/user=(\\w+)/)?.[1];
-  return user ? { user, mayDecide: () => true } : placeholder(request);
+  return user ? { user, mayDecide: () => !request.headers.get('cookie')?.includes('customer') } : placeholder(request);
 }`;
 
 /** The template's script, whose long answer pauses until the test responds to a request. */
@@ -316,7 +316,7 @@ describeInBrowser('the chat project', () => {
     });
 
     it.each([
-      ['Decline', /Declined.*I have not refunded anything\.$/s],
+      ['Decline', /Refund declined.*Declined.*I have not refunded anything\.$/s],
       ['Stop', /No longer needed\s+Stopped$/],
       ['a new message', /Declined/],
     ])('pays nothing after %s during an approval, and continues', async (action, answer) => {
@@ -328,6 +328,17 @@ describeInBrowser('the chat project', () => {
       await say(page, 'Hello');
       await endsWith(page, 'Refund 1002', answer, 'Hello', HELP);
       expect(refunds()).toBe(0);
+    });
+
+    it('shows a customer no buttons while staff decide', async () => {
+      const customer = await open(url, 'ann; customer=1');
+      await say(customer, 'Refund 1001');
+      await shows(customer, 'Refund 1001', /Waiting for our staff$/);
+      expect(await button(customer, 'Approve').count()).toBe(0);
+      await say(customer, 'Hello');
+      await customer.getByText('once our staff have decided').waitFor();
+      await button(customer, 'Withdraw request').click();
+      await customer.getByText('No longer needed').waitFor();
     });
 
     it('answers a message that is sent during an answer afterwards', async () => {

@@ -15,12 +15,11 @@ import type { Priority, PriorityInput } from '../../base/priority.js';
 import { checkFilter, checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Await, WaitOptions } from '../../base/waiting.js';
-import type { CallerContext, ListenerContext } from '../../core/context/caller-context.js';
+import type { CallerContext } from '../../core/context/caller-context.js';
 import { currentWork, duringCurrentWork } from '../../core/context/running-work.js';
 import type { Artifacts } from '../../core/data/artifacts/client.js';
 import type { StreamEntry, StreamOptions } from '../../core/data/output/contract.js';
 import type { LogLine, LogOptions } from '../../core/data/output/logs/contract.js';
-import type { TopicHandler } from '../../core/messaging/events/topics.js';
 import type { ResponseEvent } from '../../core/messaging/requests/contract.js';
 import { RequestFailed } from '../../core/messaging/requests/errors.js';
 import type { RequestOptions } from '../../core/messaging/requests/requests.js';
@@ -78,6 +77,7 @@ import { ARITIES, checkClientArguments, withCheckedArguments } from './arguments
 import { approveTask, cancelRun, cancelTask, refuseTask, resolveTask, setPriority } from './control.js';
 import { type PublishOptions, publishEvent, subscribeTo } from './events.js';
 import { FEATURES, operations } from './features.js';
+import type { ListenerContext, TopicHandler } from './listeners.js';
 import { awaitRun, awaitTask } from './outcomes.js';
 import { findApprovals, findHistory, readTask, readTasks, readTree } from './queries.js';
 import { ask, broadcast, gather } from './requests.js';
@@ -155,7 +155,7 @@ export class Client {
   }
 
   /** Conversations between agents and people. */
-  get threads(): Threads {
+  get threads(): Threads<Client> {
     return this.#feature('threads');
   }
 
@@ -215,7 +215,7 @@ export class Client {
   }
 
   /** Decisions by several agents or people. */
-  get votes(): Votes {
+  get votes(): Votes<Client> {
     return this.#feature('votes');
   }
 

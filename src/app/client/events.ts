@@ -4,10 +4,11 @@ import { limitKey } from '../../base/names.js';
 import type { OutboxOptions } from '../../base/postgres/application.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
-import { type TopicHandler, tenantPassedOn } from '../../core/messaging/events/topics.js';
+import { tenantPassedOn } from '../../core/messaging/events/topics.js';
 import type { Subscribed, SubscribeOptions } from '../../core/messaging/subscriptions/subscribe.js';
 import { checkData, type Topic } from '../../core/messaging/subscriptions/topic.js';
 import type { RunHandle, TaskHandle } from '../../core/tasks/client.js';
+import type { TopicHandler } from './listeners.js';
 import { outbox, runIdOf, type Scope } from './scope.js';
 
 /** The options of Client.publish(). */

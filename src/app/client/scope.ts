@@ -28,7 +28,7 @@ export class Scope {
   readonly holder: LockHolder | undefined;
   readonly calls: Calls;
   isJournaled = true;
-  #caller: CallerContext | undefined;
+  #caller: CallerContext<Client> | undefined;
   readonly #client: Client;
 
   constructor(
@@ -47,7 +47,7 @@ export class Scope {
     this.calls = calls;
   }
 
-  get caller(): CallerContext {
+  get caller(): CallerContext<Client> {
     this.#caller ??= new CallerContext(this.instance.ports.tasks, this.origin, (origin) => {
       if (origin === undefined) return this.#client;
       const traceparent = currentTraceparent() ?? newTraceparent(this.instance.ports.random, true);

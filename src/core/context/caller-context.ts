@@ -4,7 +4,7 @@
 import { NotSupported } from '../../base/errors/errors.js';
 import { compact } from '../../base/objects.js';
 import { type Marked, markOfTasks, type OnRead } from '../policies/untrusted/marked.js';
-import type { Client } from '../ports/client.js';
+import type { ListenerContext } from '../ports/listener-context.js';
 import { isForeign, type Owned, storedName } from '../queue/submit/tenant-names.js';
 import type { TaskLookup } from '../queue/task/lookup.js';
 import type { Carried, Origin } from '../queue/task/origin.js';
@@ -17,27 +17,19 @@ interface Stated extends Owned {
   readonly hasBudget: boolean;
 }
 
-/** The second argument of a listener. */
-export interface ListenerContext {
-  /** The tenant of the event, message or vote. */
-  readonly tenant: string | undefined;
-  /** A client whose work belongs to that tenant, wherever it is used. */
-  readonly client: Client;
-}
-
 /** undefined: the client that this context belongs to. */
-type ClientFor = (origin: Omit<Origin, 'traceparent'> | undefined) => Client;
+type ClientFor<Client> = (origin: Omit<Origin, 'traceparent'> | undefined) => Client;
 
 /** Bounds the memory of a loop that a handler has left running. */
 const MAX_STARTED = 100_000;
 
-export class CallerContext {
+export class CallerContext<Client = unknown> {
   readonly #store: TaskLookup;
   readonly #origin: Partial<Origin> | undefined;
-  readonly #clientFor: ClientFor | undefined;
+  readonly #clientFor: ClientFor<Client> | undefined;
 
   /** `clientFor`: needed for listeners. */
-  constructor(store: TaskLookup, origin?: Partial<Origin>, clientFor?: ClientFor) {
+  constructor(store: TaskLookup, origin?: Partial<Origin>, clientFor?: ClientFor<Client>) {
     this.#store = store;
     this.#clientFor = clientFor;
     this.#origin = origin;
@@ -177,7 +169,7 @@ export class CallerContext {
    * tenants. With `isShared` no other listener would get them, so they are delivered apart from that work.
    */
   listener<R extends Marked & Owned>(
-    handler: (record: R, context: ListenerContext) => void | Promise<void>,
+    handler: (record: R, context: ListenerContext<Client>) => void | Promise<void>,
     { isShared = false, tenantOf = (record: R) => record.tenant } = {},
   ): (record: R) => void | Promise<void> {
     const bound = { tenant: this.#origin?.tenant };
@@ -193,7 +185,7 @@ export class CallerContext {
     };
   }
 
-  #contextOf(delivery: Delivery): ListenerContext {
+  #contextOf(delivery: Delivery): ListenerContext<Client> {
     const { tenant } = delivery;
     const bind = (): Client => {
       // The work of a listener that a running handler has registered stays in the tree and budget of that handler.

@@ -5,7 +5,7 @@ import { isCall, withoutOpenCalls } from './calls.js';
 import type { ChatMessage, Cut, MessagePart, Turn } from './conversations/contract.js';
 import { answerForModel, withError } from './conversations/memory.js';
 import { keptOf, memoryOf, submissionOf } from './conversations/turns.js';
-import { isRefused } from './refusals.js';
+import { isRefused, isSent } from './refusals.js';
 
 /** These parts are for the page. A sub-agent's result is that of its tool call. */
 const FOR_THE_PAGE = ['data-approval', 'data-agent', 'data-budget'];
@@ -15,11 +15,8 @@ const REFUSED_ERROR =
 
 /** `earlier`: the turns of the window, without those before `cut.from`. */
 export function historyOf(earlier: readonly Turn[], turn: Turn, cut: Cut): ChatMessage[] {
-  const past = earlier.flatMap((each) => {
-    const answer = answerOf(each, withoutOpenCalls(each.answer), isRefused(each));
-    // Any answer shows that the model has accepted the message.
-    if (isRefused(each) && answer.length === 0) return [];
-    const messages = [each.question, ...answer];
+  const past = earlier.filter(isSent).flatMap((each) => {
+    const messages = [each.question, ...answerOf(each, withoutOpenCalls(each.answer), isRefused(each))];
     return each.number < cut.filesFrom ? messages.map(withoutFiles) : messages;
   });
   return [...past, turn.question, ...answerOf(turn, keptOf(turn), false)];
@@ -33,7 +30,7 @@ function answerOf(turn: Turn, shown: ChatMessage, isRefusedNow: boolean): ChatMe
     ...(isRefusedNow ? lastCalls(shown.parts) : []),
   ]);
   const answer = answerForModel(shown, memoryOf(turn));
-  const parts = answer.parts.flatMap((part) => {
+  const parts = (isRefusedNow ? upToLastCall(answer.parts) : answer.parts).flatMap((part) => {
     if (part.type === 'data-omitted') return note('A part of this answer is missing.');
     if (part.state === 'output-available' && refused.has(part.toolCallId)) return withError(part, REFUSED_RESULT);
     if (part.state === 'output-error' && refused.has(part.toolCallId)) return withError(part, REFUSED_ERROR);
@@ -42,9 +39,11 @@ function answerOf(turn: Turn, shown: ChatMessage, isRefusedNow: boolean): ChatMe
   return parts.some(isContent) ? [{ ...answer, parts }] : [];
 }
 
+const upToLastCall = (parts: readonly MessagePart[]) => parts.slice(0, parts.findLastIndex(isCall) + 1);
+
 /** The calls whose results no request has had before the last one. */
 function lastCalls(parts: readonly MessagePart[]): unknown[] {
-  const upToLast = parts.slice(0, parts.findLastIndex(isCall) + 1);
+  const upToLast = upToLastCall(parts);
   return upToLast
     .slice(upToLast.findLastIndex(({ type }) => type === 'step-start') + 1)
     .flatMap((part) => (isCall(part) && !part.providerExecuted ? [part.toolCallId] : []));

@@ -18,6 +18,8 @@ export const TURN_HEADER = 'muster-turn';
 export interface Snapshot {
   /** 0 if the conversation does not exist. */
   readonly revision: number;
+  /** An opaque id of this user in this conversation. */
+  readonly viewer: string;
   readonly messages: readonly ChatMessage[];
   /** The value of `before` for the turns that precede these messages, if there are any. */
   readonly before?: number;
@@ -31,8 +33,8 @@ export interface Snapshot {
 export type TurnEvent =
   /** The messages up to the turn's question, whenever the page may lack some of them. */
   | { readonly type: 'messages'; readonly messages: readonly ChatMessage[]; readonly before?: number }
-  /** The id of the answer, and the parts that it has taken over from an earlier turn. */
-  | { readonly type: 'start'; readonly id: string; readonly kept: readonly UiChunk[] }
+  /** The id of the answer, the parts that it has taken over from an earlier turn, and the viewer as in a Snapshot. */
+  | { readonly type: 'start'; readonly id: string; readonly kept: readonly UiChunk[]; readonly viewer: string }
   | { readonly type: 'chunks'; readonly chunks: readonly UiChunk[] }
   /** Changes of data parts while no agent writes to the stream. Another connection need not repeat them. */
   | { readonly type: 'status'; readonly chunks: readonly UiChunk[] }
@@ -61,6 +63,8 @@ export interface ChatApproval {
   readonly key: string;
   /** Whether it is still open, or how it ended. */
   readonly state: 'waiting' | 'approved' | 'refused' | 'expired' | 'withdrawn';
+  /** While it is waiting: whether this user may decide. Otherwise it waits for your staff. */
+  readonly mayDecide?: boolean;
   /** The tool call that needs the approval. */
   readonly toolCallId: string;
   /** The name of that tool. */
@@ -69,13 +73,20 @@ export interface ChatApproval {
   readonly input: unknown;
 }
 
-/** The data of the part `data-delay`, which an open answer gets while a deployment, a rate limit or a silent model holds it. */
+/** The data of the part `data-delay`, which an open answer gets while a deployment, a limit, a model or a missing agent holds it. */
 export interface ChatDelay {
   /** False once the answer continues. */
   readonly isDelayed: boolean;
   /** A sentence for the user. */
   readonly message: string;
 }
+
+/** `message`: empty once the answer continues. */
+export const delayPart = (message: string) => ({
+  type: 'data-delay',
+  id: 'delay',
+  data: { isDelayed: message !== '', message } satisfies ChatDelay,
+});
 
 /** The data of the part `data-ending`, the last one of an answer that was stopped or has failed. */
 export type ChatEnding =

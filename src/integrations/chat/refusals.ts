@@ -13,6 +13,7 @@ import { digestOf } from '../../base/json/digest.js';
 import { isCall } from './calls.js';
 import type { Cut, CutSearch, Turn } from './conversations/contract.js';
 import { MessagesRefused } from './conversations/errors.js';
+import { answerForModel } from './conversations/memory.js';
 import { memoryOf } from './conversations/turns.js';
 
 /** The SDK's own errors about files. */
@@ -80,9 +81,9 @@ function narrowed(search: CutSearch, sent: readonly Turn[], last: Turn): Cut {
 
 const messageDigest = ({ question }: Turn): string => digestOf(question.parts);
 
-/** A refused turn stays in the history if the model had begun to answer it. */
-const isSent = (turn: Turn): boolean =>
-  !isRefused(turn) || turn.answer.parts.some((part) => isCall(part) || part.type === 'text');
+/** A refused turn stays in the history only for its tool calls. Text shows nothing, since a filter may stop it midway. */
+export const isSent = (turn: Turn): boolean =>
+  !isRefused(turn) || answerForModel(turn.answer, memoryOf(turn)).parts.some(isCall);
 
 const sizeOf = (turns: readonly Turn[]): number =>
   turns.reduce((sum, { question, answer }) => sum + JSON.stringify([question, answer]).length, 0);

@@ -17,7 +17,7 @@ const shopTools = (user: string) => ({
     execute: ({ order }) => findOrder(user, order),
   }),
   refund: tool({
-    description: 'Refunds an order. The customer is asked to confirm it.',
+    description: 'Refunds an order. It is paid only after a person has approved it, which may take a day.',
     inputSchema: z.object({ order: z.string(), usd: z.number().positive() }),
     execute: ({ order, usd }, { idempotencyKey }: DurableToolOptions) => payBack(user, order, usd, idempotencyKey),
   }),

@@ -1,4 +1,6 @@
 // Replace this with your own database and payment service.
+import { DatabaseSync } from 'node:sqlite';
+
 const ORDERS = [
   { id: '1001', customer: 'ann', item: 'Desk lamp', usd: 49, parcel: 'PX-77' },
   { id: '1002', customer: 'ann', item: 'Wool blanket', usd: 85, parcel: 'PX-78' },
@@ -11,19 +13,25 @@ export function findOrder(customer: string, id: string) {
   return order;
 }
 
-/** By order: the idempotency key of its refund. In your database, make the order a unique key of the refunds. */
-const refunds = new Map<string, string | undefined>();
+let database: DatabaseSync | undefined;
+
+/** Stored, because a conversation outlasts this process. The order is the unique key. */
+function refunds(): DatabaseSync {
+  database ??= new DatabaseSync(process.env.SHOP_FILE || 'shop.sqlite', { timeout: 5000 });
+  database.exec('CREATE TABLE IF NOT EXISTS refunds (order_id TEXT PRIMARY KEY, idempotency_key TEXT NOT NULL)');
+  return database;
+}
 
 /**
- * The customer approves this call, so the shop's own rules must hold here. A call that a crash has interrupted runs again
- * with the same idempotency key, for which a payment service pays only once.
+ * An approval does not replace the shop's own rules. A call that a crash has interrupted runs again with the same
+ * idempotency key, for which a payment service pays only once.
  */
-export async function payBack(customer: string, id: string, usd: number, idempotencyKey?: string) {
+export async function payBack(customer: string, id: string, usd: number, idempotencyKey: string = crypto.randomUUID()) {
   const order = findOrder(customer, id);
   if (usd > order.usd) throw new Error(`Order ${id} cost only $${order.usd}.`);
-  const isRepeat = idempotencyKey !== undefined && refunds.get(id) === idempotencyKey;
-  if (refunds.has(id) && !isRepeat) throw new Error(`Order ${id} has already been refunded.`);
-  refunds.set(id, idempotencyKey);
+  refunds().prepare('INSERT OR IGNORE INTO refunds VALUES (?, ?)').run(id, idempotencyKey);
+  const first = refunds().prepare('SELECT idempotency_key FROM refunds WHERE order_id = ?').get(id);
+  if (first?.idempotency_key !== idempotencyKey) throw new Error(`Order ${id} has already been refunded.`);
   console.log(`Refunded $${usd} for order ${id}, with the key ${idempotencyKey}`);
   return { refundedUsd: usd };
 }

@@ -6,6 +6,8 @@ import { chatTransport } from 'muster/chat/browser';
 import { ManualWorld, type ScriptedModel, scriptedModel } from 'muster/testing';
 import { createHelpdesk } from '../agent/support.ts';
 
+process.env.SHOP_FILE = ':memory:';
+
 /** Runs the agent and its route in memory, and sends one message as the page does. */
 async function ask(t: TestContext, model: ScriptedModel, user: string, text: string) {
   const world = await ManualWorld.open();

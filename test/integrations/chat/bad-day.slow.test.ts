@@ -31,14 +31,15 @@ describe('while the route fails', () => {
       () => client.close(),
       () => running.stop(),
     );
-    const handler = chatHandler('support', { client, authorize: () => ({ user: 'ann' }) });
+    const login = { user: 'ann' };
+    const handler = chatHandler('support', { client, authorize: () => login });
     function tab(post: Handler = handler): Tab {
       const route: Handler = (request) => (request.method === 'POST' ? post : handler)(request);
       const page = openTab(route, { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls });
       closers.push(page.close);
       return page;
     }
-    return { handler, tab };
+    return { handler, tab, login };
   }
   const refusing: Handler = async () => new Response('', { status: 429 });
   const deliveries = ({ chat, transport }: Tab) => chat.messages.map(({ id }) => transport.deliveryOf(id));
@@ -59,6 +60,25 @@ describe('while the route fails', () => {
     await reloaded.transport.resend(reloaded.chat.messages[0]!.id);
     await reloaded.shows('second', 'You said: second', 'first', 'You said: first');
     expect(deliveries(reloaded).filter(Boolean)).toEqual([]);
+  });
+
+  it('an unsent message is shown only to its author', async () => {
+    const { tab, login } = await open();
+    const loaded = async (page: Tab) => eventually(() => page.transport.isLoaded, Boolean).then(() => page);
+    const first = await loaded(tab(refusing));
+    await first.say('my address');
+    first.close();
+
+    login.user = 'bob';
+    const bob = await loaded(tab(refusing));
+    expect(bob.lines()).toEqual([]);
+    await bob.say('my card');
+    await bob.shows('my card');
+
+    // The page stays open while the login changes.
+    login.user = 'ann';
+    await bob.say('hello');
+    await bob.shows('my address');
   });
 
   it('a message is marked while it is being sent, and can be discarded once it has failed', async () => {

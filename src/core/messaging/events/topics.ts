@@ -12,8 +12,8 @@ import { encodeBody } from '../../../base/json/encode.js';
 import { isTopic, limitKey } from '../../../base/names.js';
 import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { currentExtras } from '../../../base/telemetry/tracing.js';
-import type { ListenerContext } from '../../context/caller-context.js';
 import type { CoreInstance } from '../../instance.js';
+import type { ListenerContext } from '../../ports/listener-context.js';
 import { eventsReferrer } from '../../ports/retention/store.js';
 import type { Untrusted } from '../../queue/task/untrusted/contract.js';
 import { publishSpan } from '../../spans.js';
@@ -39,11 +39,10 @@ export interface TopicEvent {
   readonly untrusted?: Untrusted;
   readonly [field: string]: unknown;
 }
-/**
- * May be async. With a durable subscription, the event is acknowledged when the handler returns, and retried if it
- * throws.
- */
-export type TopicHandler = (event: TopicEvent, context: ListenerContext) => void | Promise<void>;
+export type TopicHandler<Client = unknown> = (
+  event: TopicEvent,
+  context: ListenerContext<Client>,
+) => void | Promise<void>;
 /** A TopicHandler with its context. */
 export type EventReceiver = (event: TopicEvent) => void | Promise<void>;
 

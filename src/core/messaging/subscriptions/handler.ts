@@ -22,7 +22,10 @@ export const unhandledEvent = (): Error =>
   );
 
 /** The handler inside the application's middleware. */
-export function wrapHandler(middleware: readonly Middleware[] | undefined, handler: TopicHandler): TopicHandler {
+export function wrapHandler<Client>(
+  middleware: readonly Middleware[] | undefined,
+  handler: TopicHandler<Client>,
+): TopicHandler<Client> {
   if (middleware === undefined) return handler;
   return (event, context) => {
     const { id, attempt, signal } = deliveryOf(event);

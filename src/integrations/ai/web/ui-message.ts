@@ -124,7 +124,8 @@ export class UiMessage {
     const { kinds } = this.#texts;
     const lacksAnswer = kinds.has('reasoning') && !kinds.has('text') && !this.#callsTools;
     this.#texts.close(isCut, out);
-    if (lacksAnswer && (isCut || this.#emittedReason === 'length') && !this.#isNested) {
+    const isInterrupted = this.#emittedReason === undefined ? isCut : this.#emittedReason === 'length';
+    if (lacksAnswer && isInterrupted && !this.#isNested) {
       this.#texts.addString(ELLIPSIS, '', out);
       this.#texts.endStrings(out);
     }

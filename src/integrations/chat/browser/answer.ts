@@ -12,6 +12,7 @@ export interface Receiver {
   /** The page already has the parts that the answer takes over. */
   readonly continues: boolean;
   readonly signal: AbortSignal;
+  onViewer(viewer: string): void;
   onChunk(chunk: UiChunk): void;
   /** Another tab runs these calls. */
   onTaken(taken: Taken): void;
@@ -50,8 +51,10 @@ async function receive(response: Response, delivered: string[], receiver: Receiv
     if (event.type === 'reset') return false;
     if (event.type === 'messages') receiver.onMessages(event);
     if (event.type === 'taken') receiver.onTaken(event);
-    if (event.type === 'start')
+    if (event.type === 'start') {
+      receiver.onViewer(event.viewer);
       opening = [{ type: 'start', messageId: event.id }, ...(receiver.continues ? [] : event.kept)];
+    }
     if (event.type !== 'chunks' && event.type !== 'status') continue;
     for (const chunk of event.type === 'chunks' ? [...opening, ...event.chunks] : opening) {
       const text = JSON.stringify(chunk);

@@ -1,6 +1,7 @@
 // What a page has sent, or tried to send, without a confirmation from the route. It outlasts a reload of the tab.
 //
-// Invariant: a message leaves the outbox only when the conversation has it, or when the user discards it.
+// Invariant: a message leaves the outbox only when the conversation has it, or when the user discards it. It is
+// stored under the id of its author, so that the next user of the tab does not find it.
 import type { ChatMessage } from '../conversations/contract.js';
 
 export interface Unsent {
@@ -20,16 +21,25 @@ interface TabStorage {
 }
 
 export class Outbox {
-  readonly #name: string;
+  /** Undefined until the route has said who the user is. Nothing is stored before that. */
+  #name: string | undefined;
   /** By id, in the order in which they were written. */
   readonly #messages = new Map<string, Unsent>();
   #results: object | undefined;
 
-  constructor(conversation: string) {
-    this.#name = `muster.outbox.${conversation}`;
-    const { messages = [], results } = withStorage((storage) => JSON.parse(storage.getItem(this.#name) ?? '{}')) ?? {};
-    for (const each of messages as Unsent[]) this.#messages.set(each.message.id, { ...each, state: 'unsent' });
-    this.#results = results;
+  /** Loads what this user has left in the tab. Returns the ids of another user's messages, which the page must drop. */
+  open(viewer: string): string[] {
+    const name = `muster.outbox.${viewer}`;
+    if (name === this.#name) return [];
+    const isFirst = this.#name === undefined;
+    const present = [...this.#messages.values()];
+    const { messages = [], results } = withStorage((storage) => JSON.parse(storage.getItem(name) ?? '{}')) ?? {};
+    const left = (messages as Unsent[]).map((each): Unsent => ({ ...each, state: 'unsent' }));
+    this.#name = name;
+    this.#messages.clear();
+    for (const each of isFirst ? [...left, ...present] : left) this.#messages.set(each.message.id, each);
+    this.results = (isFirst ? this.#results : undefined) ?? results;
+    return isFirst ? [] : present.map(({ message }) => message.id);
   }
 
   /** The command with the results of the page's tools. */
@@ -67,11 +77,13 @@ export class Outbox {
   }
 
   #save(): void {
+    const name = this.#name;
+    if (name === undefined) return;
     const text = JSON.stringify({ messages: [...this.#messages.values()], results: this.#results });
     withStorage((storage) => {
       // First, so that no outdated copy remains if the new one is too large.
-      storage.removeItem(this.#name);
-      if (this.#messages.size > 0 || this.#results !== undefined) storage.setItem(this.#name, text);
+      storage.removeItem(name);
+      if (this.#messages.size > 0 || this.#results !== undefined) storage.setItem(name, text);
     });
   }
 }

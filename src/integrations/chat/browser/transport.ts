@@ -5,7 +5,7 @@
 import type { ChatTransport, UIMessage } from 'ai';
 import type { UiChunk } from '../../ai/web/parts.js';
 import type { ChatMessage } from '../conversations/contract.js';
-import { type ChatApproval, isForPage, type Snapshot, type ToolResult } from '../protocol.js';
+import { type ChatApproval, delayPart, isForPage, type Snapshot, type ToolResult } from '../protocol.js';
 import { receiveAnswer } from './answer.js';
 import { Outbox } from './outbox.js';
 import { type FollowedChat, hasResult, Page } from './page.js';
@@ -31,7 +31,7 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
   readonly resumeStreamIsReplay = true;
   readonly #id: string;
   readonly #route: Route;
-  readonly #outbox: Outbox;
+  readonly #outbox = new Outbox();
   #page: Page | undefined;
   /** The revision that the page shows. Undefined: it may differ from every revision. */
   #revision: number | undefined;
@@ -63,7 +63,6 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
       throw new TypeError("chatTransport() needs the option 'id': the id of the conversation, as in useChat({ id }).");
     this.#id = options.id;
     this.#route = new Route(options);
-    this.#outbox = new Outbox(options.id);
   }
 
   /** Loads the history, and keeps the page equal to the stored conversation until the returned function is called. */
@@ -262,6 +261,10 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
     this.#onlyListens = false;
   }
 
+  #identify(viewer: string): void {
+    for (const id of this.#outbox.open(viewer)) this.#page?.refresh(id);
+  }
+
   #end(stream: AbortController): void {
     if (this.#stream !== stream) return;
     this.#stream = undefined;
@@ -285,6 +288,7 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
       const isComplete = await receiveAnswer(this.#route, response, {
         continues,
         signal,
+        onViewer: (viewer) => this.#identify(viewer),
         onChunk: (chunk) => {
           const isCall = chunk.type === 'tool-input-available';
           if (isCall) this.#calls.add(chunk.toolCallId);
@@ -376,6 +380,8 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
         if (signal.aborted) continue;
         failures = 0;
         if (snapshot === undefined) continue;
+        this.#identify(snapshot.viewer);
+        if (this.#outbox.results !== undefined) continue;
         const calls = openCalls(snapshot);
         const hasNewCall = calls.some(({ toolCallId }) => !this.#calls.has(toolCallId));
         const messages = hasNewCall ? withPendingCalls(snapshot) : this.#withDelay(snapshot);
@@ -418,12 +424,6 @@ function withPendingCalls({ messages }: Snapshot): Snapshot['messages'] {
   const parts = answer.parts.map((part) => (isForPage(part) ? { ...part, state: 'input-streaming' } : part));
   return [...messages.slice(0, -1), { ...answer, parts }];
 }
-
-const delayPart = (message: string) => ({
-  type: 'data-delay',
-  id: 'delay',
-  data: { isDelayed: message !== '', message },
-});
 
 function askedBy<Message extends UIMessage>({ trigger, messageId, messages }: Sending<Message>) {
   const last = messages.at(-1);

@@ -1,6 +1,7 @@
 // What the stream of an open turn cannot show, because no agent is running the task that would write it.
 
 import { DEFERRING_CODES, OUTAGE_WAIT, RATE_LIMIT_WAIT } from '../../../core/queue/attempt/rules/verdict.js';
+import { unofferedOf } from '../../../core/queue/deliver/rules/unoffered.js';
 import { membersOf } from '../../../core/queue/graph/cancellation/members.js';
 import type { TreeTask } from '../../../core/queue/task/lookup.js';
 import { APPROVAL, REFUSAL } from '../../../core/queue/task/rules/reserved-keys.js';
@@ -10,22 +11,17 @@ import type { MessagePart } from './contract.js';
 import type { ChatDeps } from './ports.js';
 
 const DELAYED = 'The answer is delayed. It continues automatically.';
-
-export const delayPart = (isDelayed: boolean): MessagePart => ({
-  type: 'data-delay',
-  id: 'delay',
-  data: { isDelayed, message: isDelayed ? DELAYED : '' },
-});
+const NO_AGENT = 'No agent is running at the moment. The answer continues automatically when one is back.';
 
 /** A shorter silence is normal while a step is retried, and while a model works. */
 const SILENT_MS = { retry: 5000, model: 45_000 };
 const MAX_HISTORIES = 20;
 
 /**
- * Whether a task of the turn is deferred, waits to retry a step, or waits for a silent model. `silentMs`: how long the
- * stream of the turn has been silent.
+ * What to tell the user if a task of the turn has no agent, is deferred, waits to retry a step, or waits for a silent
+ * model. Otherwise it is empty. `silentMs`: how long the stream of the turn has been silent.
  */
-export async function isDelayed(deps: ChatDeps, task: string, silentMs = 0): Promise<boolean> {
+export async function delayOf(deps: ChatDeps, task: string, silentMs = 0): Promise<string> {
   const holds = async ({ id, status }: TreeTask): Promise<boolean> => {
     if (status === 'retrying')
       return [...DEFERRING_CODES, RATE_LIMIT_WAIT, OUTAGE_WAIT].includes((await deps.tasks.find(id))?.error?.code);
@@ -38,7 +34,15 @@ export async function isDelayed(deps: ChatDeps, task: string, silentMs = 0): Pro
   };
   const states = ['ready', 'retrying', 'suspended', ...(silentMs >= SILENT_MS.retry ? ['running'] : [])];
   const members = (await membersOf(deps.tasks, task)).filter(({ status }) => states.includes(status));
-  return (await Promise.all(members.slice(0, MAX_HISTORIES).map(holds))).includes(true);
+  if (await lacksAgent(deps, members)) return NO_AGENT;
+  return (await Promise.all(members.slice(0, MAX_HISTORIES).map(holds))).includes(true) ? DELAYED : '';
+}
+
+async function lacksAgent(deps: ChatDeps, tasks: readonly TreeTask[]): Promise<boolean> {
+  const needed = tasks.filter(({ status }) => status !== 'suspended').map(({ capability }) => capability);
+  if (needed.length === 0) return false;
+  const online = (await deps.agents.all()).filter(({ status }) => status !== 'offline');
+  return unofferedOf(needed, online).length > 0;
 }
 
 /** The part of an approval with the decision that its task has yet to receive. Any other part is returned as it is. */

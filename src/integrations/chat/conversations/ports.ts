@@ -5,6 +5,7 @@ import type { OutputSource } from '../../../core/data/output/reader.js';
 import type { Emitter } from '../../../core/emitter.js';
 import type { TaskLookup } from '../../../core/queue/task/lookup.js';
 import type { Untrusted } from '../../../core/queue/task/untrusted/contract.js';
+import type { AgentRecord } from '../../../core/registry/contract.js';
 import type { SingleTaskSpec } from '../../../core/tasks/contract.js';
 import type { EffectStore } from '../../../core/tasks/effects/store.js';
 import type { TaskListing } from '../../../core/tasks/queries/store.js';
@@ -13,6 +14,7 @@ import type { ConversationStore } from './store.js';
 export interface ChatDeps {
   readonly conversations: ConversationStore;
   readonly tasks: TaskLookup & TaskListing & EffectStore;
+  readonly agents: { all(): Promise<readonly AgentRecord[]> };
   readonly histories: Histories;
   readonly output: OutputSource;
   readonly clock: Clock;

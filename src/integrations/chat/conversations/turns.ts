@@ -8,8 +8,9 @@ import { LOST } from '../../../core/data/output/markers.js';
 import { CHAT_SOURCE, untrustedFrom } from '../../../core/queue/task/untrusted/contract.js';
 import { isFinal, type SingleTaskSpec } from '../../../core/tasks/contract.js';
 import { readMessage } from '../../ai/web/read.js';
+import { delayPart } from '../protocol.js';
 import type { ChatMessage, Turn, TurnMemory } from './contract.js';
-import { delayPart, isDelayed, withDecision } from './delays.js';
+import { delayOf, withDecision } from './delays.js';
 import { TurnLost } from './errors.js';
 import { withHistory, withLateResults } from './memory.js';
 import { endPageWait, openPageWaits } from './page-waits.js';
@@ -154,7 +155,8 @@ export async function progressOf(
 
 async function withDelays(deps: ChatDeps, task: string, answer: ChatMessage): Promise<ChatMessage> {
   const parts = await Promise.all(answer.parts.map((part) => withDecision(deps, part)));
-  return { ...answer, parts: (await isDelayed(deps, task)) ? [...parts, delayPart(true)] : parts };
+  const delay = await delayOf(deps, task);
+  return { ...answer, parts: delay === '' ? parts : [...parts, delayPart(delay)] };
 }
 
 /** Adds to the memory of an open turn. Only its own task may add fields. */

@@ -1,7 +1,8 @@
 // Decisions of an end user. They apply only to approvals that an open answer of the user's conversation shows.
+import { reportFailure } from '../../../base/async/service.js';
 import { Forbidden } from '../../../base/errors/http-errors.js';
 import { sleep } from '../../../base/time/clock.js';
-import type { Turn } from '../conversations/contract.js';
+import type { MessagePart, Turn } from '../conversations/contract.js';
 import { ApprovalClosed } from '../conversations/errors.js';
 import { progressOf } from '../conversations/turns.js';
 import type { ChatApproval } from '../protocol.js';
@@ -18,6 +19,21 @@ async function approvalsOf({ deps, conversation }: Visit, turn: Turn): Promise<C
 
 const mayDecide = async ({ access }: Visit, approval: ChatApproval): Promise<boolean> =>
   (await access.mayDecide?.(approval)) === true;
+
+/** Parts or chunks, in which each waiting approval says whether this user may decide. */
+export function withRights<Part extends MessagePart>(visit: Visit, parts: readonly Part[]): Promise<Part[]> {
+  const annotate = async (part: Part): Promise<Part> => {
+    const approval = part.data as ChatApproval;
+    if (part.type !== 'data-approval' || approval?.state !== 'waiting') return part;
+    const isAllowed = await mayDecide(visit, approval).catch((error) => {
+      // The conversation stays readable.
+      reportFailure(visit.deps.emitter, `call mayDecide of chat ${visit.conversation.chat}`, error);
+      return false;
+    });
+    return { ...part, data: { ...approval, mayDecide: isAllowed } };
+  };
+  return Promise.all(parts.map(annotate));
+}
 
 /** Repeating a decision succeeds. Rejects with FORBIDDEN or APPROVAL_CLOSED. */
 export async function decide(visit: Visit, { task, key, approved, reason }: Omit<Deciding, 'id' | 'action'>) {

@@ -9,6 +9,8 @@ import { hiddenParts } from '../../ai/web/hiding.js';
 import type { ChatMessage, MessagePart, Turn } from '../conversations/contract.js';
 import { memoryOf, readTurns } from '../conversations/turns.js';
 import { type ChatEnding, isForPage, type Snapshot } from '../protocol.js';
+import { idOf } from './access.js';
+import { withRights } from './approvals.js';
 import { waitsForPage } from './page-stream.js';
 import type { Visit } from './visit.js';
 
@@ -28,10 +30,17 @@ export async function snapshot(visit: Visit, before?: number): Promise<Snapshot>
   // The revision first: a change between the two reads then causes another snapshot.
   const revision = await revisionOf(visit);
   const { turns, ...earlier } = await readPage(visit, before);
-  const messages = turns.flatMap((turn) => messagesOf(visit, turn));
+  const messages = (await Promise.all(turns.map((turn) => messagesOf(visit, turn)))).flat();
   const hasRunningTools = turns.some((turn) => memoryOf(turn).running !== undefined);
   const isOpen = await isAnswering(visit, turns.at(-1));
-  return { revision, messages, ...earlier, isOpen, ...(hasRunningTools && { hasRunningTools }) };
+  return {
+    revision,
+    viewer: viewerOf(visit),
+    messages,
+    ...earlier,
+    isOpen,
+    ...(hasRunningTools && { hasRunningTools }),
+  };
 }
 
 async function isAnswering({ deps }: Visit, turn: Turn | undefined): Promise<boolean> {
@@ -41,12 +50,18 @@ async function isAnswering({ deps }: Visit, turn: Turn | undefined): Promise<boo
   return !(await waitsForPage(deps, turn.task, { seen: idsOf(parts), open: idsOf(parts.filter(isForPage)) }));
 }
 
+export const viewerOf = ({ conversation, access }: Visit): string => idOf(conversation.id, access.user);
+
 export const revisionOf = async ({ deps, conversation }: Visit): Promise<number> =>
   (await deps.conversations.find(conversation.id))?.revision ?? 0;
 
-export function messagesOf({ hide }: Visit, turn: Turn): ChatMessage[] {
+export async function messagesOf(visit: Visit, turn: Turn): Promise<ChatMessage[]> {
   const ending = endingOf(turn);
-  const parts = [...hiddenParts(turn.answer.parts, hide), ...(ending ? [{ type: 'data-ending', data: ending }] : [])];
+  const shown = hiddenParts(turn.answer.parts, visit.hide);
+  const parts = [
+    ...(turn.state === 'open' ? await withRights(visit, shown) : shown),
+    ...(ending ? [{ type: 'data-ending', data: ending }] : []),
+  ];
   return parts.length === 0 ? [turn.question] : [turn.question, { ...turn.answer, parts }];
 }
 

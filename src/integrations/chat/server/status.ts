@@ -1,9 +1,9 @@
 // Adds to the stream of an open turn what no agent can write to it: that the turn is delayed, and decisions that wait.
 
 import type { UiChunk } from '../../ai/web/parts.js';
-import { delayPart, isDelayed, withDecision } from '../conversations/delays.js';
+import { delayOf, withDecision } from '../conversations/delays.js';
 import type { ChatDeps } from '../conversations/ports.js';
-import type { TurnEvent } from '../protocol.js';
+import { delayPart, type TurnEvent } from '../protocol.js';
 import { type Pages, withSilences } from './silence.js';
 
 const FIRST_CHECK_MS = 500;
@@ -13,15 +13,18 @@ type Event = Extract<TurnEvent, { type: 'chunks' | 'status' }>;
 export async function* withStatus(deps: ChatDeps, task: string, pages: Pages): AsyncGenerator<Event> {
   /** The latest chunk of each approval, by its id. */
   const approvals = new Map<unknown, UiChunk>();
-  let wasDelayed = false;
+  let delay = '';
   let heardAt = deps.clock.monotonic();
   async function changes(): Promise<UiChunk[]> {
     const decided = await Promise.all([...approvals.values()].map((chunk) => withDecision(deps, chunk)));
     const chunks = decided.filter((chunk) => approvals.get(chunk.id) !== chunk);
     for (const chunk of chunks) approvals.set(chunk.id, chunk);
-    if ((await isDelayed(deps, task, deps.clock.monotonic() - heardAt)) === wasDelayed) return chunks;
-    wasDelayed = !wasDelayed;
-    return [...chunks, delayPart(wasDelayed)];
+    return [...chunks, ...(await changeOfDelay(deps.clock.monotonic() - heardAt))];
+  }
+  async function changeOfDelay(silentMs: number): Promise<UiChunk[]> {
+    const before = delay;
+    delay = await delayOf(deps, task, silentMs);
+    return delay === before ? [] : [delayPart(delay)];
   }
   for await (const chunks of withSilences(deps, pages, FIRST_CHECK_MS)) {
     if (chunks === undefined) {
@@ -30,9 +33,8 @@ export async function* withStatus(deps: ChatDeps, task: string, pages: Pages): A
       continue;
     }
     heardAt = deps.clock.monotonic();
-    const hasResumed: boolean = wasDelayed && !(await isDelayed(deps, task));
-    if (hasResumed) yield { type: 'status', chunks: [delayPart(false)] };
-    wasDelayed &&= !hasResumed;
+    const resumed = delay === '' ? [] : await changeOfDelay(0);
+    if (resumed.length > 0) yield { type: 'status', chunks: resumed };
     for (const chunk of chunks) if (chunk.type === 'data-approval') approvals.set(chunk.id, chunk);
     yield { type: 'chunks', chunks };
   }

@@ -9,11 +9,11 @@ import type { ChatMessage, Turn } from '../conversations/contract.js';
 import { pageWaitsOf } from '../conversations/page-waits.js';
 import { ANSWER, keptOf, settleConversation, submissionOf } from '../conversations/turns.js';
 import type { TurnEvent } from '../protocol.js';
-import { refuseWaiting } from './approvals.js';
+import { refuseWaiting, withRights } from './approvals.js';
 import { Claims } from './claims.js';
 import { afterCall, callsOf, untilPageWait, withoutRunning } from './page-stream.js';
 import type { Sent } from './send.js';
-import { endingOf, messagesOf, PAGE_TURNS, readPage } from './snapshot.js';
+import { endingOf, messagesOf, PAGE_TURNS, readPage, viewerOf } from './snapshot.js';
 import { withStatus } from './status.js';
 import type { Visit } from './visit.js';
 
@@ -34,7 +34,7 @@ export async function* turnEvents(
   const turn = isFirst ? given : await reread();
   if (turn === undefined || turn.replaced) return yield { type: 'reset' };
   const kept = keptOf(turn);
-  yield { type: 'start', id: kept.id, kept: finishedChunks(visit, kept) };
+  yield { type: 'start', id: kept.id, kept: finishedChunks(visit, kept), viewer: viewerOf(visit) };
   // The task's stream lets a page that reconnects continue, but the stored answer outlives it.
   if (turn.state !== 'open' && (await deps.tasks.missing([turn.task])).length > 0) {
     if (after !== undefined) return yield { type: 'reset' };
@@ -54,7 +54,7 @@ export async function* turnEvents(
       yield event;
       continue;
     }
-    const chunks = withoutRunning(event.chunks, answered);
+    const chunks = await withRights(visit, withoutRunning(event.chunks, answered));
     const taken = await claims.takenAmong(chunks);
     if (taken.calls.length > 0) yield { type: 'taken', ...taken };
     if (chunks.some(({ type }) => type === 'reset-step')) return yield { type: 'reset' };
@@ -90,8 +90,10 @@ async function* earlierAnswers(visit: Visit, turn: Turn, signal: AbortSignal): A
 
 async function messagesUpTo(visit: Visit, { number }: Turn, limit: number): Promise<TurnEvent> {
   const { turns, ...earlier } = await readPage(visit, number + 1, limit);
-  const messages = turns.flatMap((turn) => (turn.number === number ? turn.question : messagesOf(visit, turn)));
-  return { type: 'messages', messages, ...earlier };
+  const messages = await Promise.all(
+    turns.map((turn) => (turn.number === number ? [turn.question] : messagesOf(visit, turn))),
+  );
+  return { type: 'messages', messages: messages.flat(), ...earlier };
 }
 
 function finishedChunks({ hide }: Visit, { parts, metadata }: ChatMessage): UiChunk[] {

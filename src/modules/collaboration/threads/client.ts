@@ -9,8 +9,9 @@ import { MAX_PARTICIPANTS, readMessageId, toMessageId } from '../../../base/name
 import { readList } from '../../../base/read-list.js';
 import { checkFilter, checkOptions, type NamesOf } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
-import type { CallerContext, ListenerContext } from '../../../core/context/caller-context.js';
+import type { CallerContext } from '../../../core/context/caller-context.js';
 import { marked } from '../../../core/policies/untrusted/marked.js';
+import type { ListenerContext } from '../../../core/ports/listener-context.js';
 import { idOfKey } from '../../../core/queue/submit/prepare.js';
 import { ownedBy, requireOwn } from '../../../core/queue/submit/tenant-names.js';
 import { IdempotencyConflict } from '../../../core/queue/task/errors.js';
@@ -96,24 +97,24 @@ const THREAD_OPTIONS: NamesOf<ThreadOptions> = {
 const SEND_OPTIONS: NamesOf<SendOptions> = { to: true, type: true, metadata: true, idempotencyKey: true };
 const FILTER: NamesOf<ThreadFilter> = { agent: true, task: true, ticket: true, status: true, limit: true };
 
-interface ThreadsDeps {
+interface ThreadsDeps<Client> {
   /** The name under which messages are sent and read. */
   readonly identity: string;
   /** Idempotency keys are scoped to the caller. */
   readonly caller: string | undefined;
   readonly calls: Calls;
-  readonly callerContext: CallerContext;
+  readonly callerContext: CallerContext<Client>;
   /** An idempotency key means the same thread for every tenant. */
   readonly hasSharedKeys?: boolean;
 }
 
 /** Conversations between agents and people, as `client.threads`. See docs/guides/collaboration.md. */
-export class Threads {
+export class Threads<Client = unknown> {
   readonly #instance: ThreadHost;
-  readonly #deps: ThreadsDeps;
+  readonly #deps: ThreadsDeps<Client>;
 
   /** Use client.threads. */
-  constructor(instance: ThreadHost, deps: ThreadsDeps) {
+  constructor(instance: ThreadHost, deps: ThreadsDeps<Client>) {
     this.#instance = instance;
     this.#deps = deps;
   }
@@ -186,7 +187,7 @@ export class Threads {
    * called.
    */
   async listen(
-    handler: (message: Message, context: ListenerContext) => void | Promise<void>,
+    handler: (message: Message, context: ListenerContext<Client>) => void | Promise<void>,
   ): Promise<{ cancel(): void }> {
     const { identity, callerContext } = this.#deps;
     const deliver = callerContext.listener((record: MessageRecord, context) => {

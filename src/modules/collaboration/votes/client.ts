@@ -16,8 +16,9 @@ import { isoTime } from '../../../base/time/clock.js';
 import { checkFilter, checkOptions, type NamesOf } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { LimitedAwait, WaitOptions } from '../../../base/waiting.js';
-import type { CallerContext, ListenerContext } from '../../../core/context/caller-context.js';
+import type { CallerContext } from '../../../core/context/caller-context.js';
 import { marked } from '../../../core/policies/untrusted/marked.js';
+import type { ListenerContext } from '../../../core/ports/listener-context.js';
 import {
   type BallotSpec,
   ballotSpec,
@@ -53,22 +54,22 @@ const POLL_MS = 2000;
 type VoteRef = string | { readonly id: string };
 const idOf = (vote: VoteRef): string => (typeof vote === 'string' ? vote : vote.id);
 
-interface VotesDeps extends Participant {
+interface VotesDeps<Client> extends Participant {
   /** Idempotency keys are scoped to the caller. */
   readonly caller: string | undefined;
   readonly calls: Calls;
-  readonly callerContext: CallerContext;
+  readonly callerContext: CallerContext<Client>;
   readonly wait: LimitedAwait;
   readonly participantsOf: (session: string) => Promise<readonly { readonly name: string; readonly is_agent?: true }[]>;
 }
 
 /** Decisions by several agents or people, as `client.votes`. See docs/guides/collaboration.md. */
-export class Votes {
+export class Votes<Client = unknown> {
   readonly #instance: VoteHost;
-  readonly #deps: VotesDeps;
+  readonly #deps: VotesDeps<Client>;
 
   /** Use client.votes. */
-  constructor(instance: VoteHost, deps: VotesDeps) {
+  constructor(instance: VoteHost, deps: VotesDeps<Client>) {
     this.#instance = instance;
     this.#deps = deps;
   }
@@ -185,7 +186,7 @@ export class Votes {
    * handler returns, if any. If the handler throws, it is called again after 30 seconds.
    */
   async answer(
-    handler: (vote: Vote, context: ListenerContext) => BallotSpec | undefined | Promise<BallotSpec | undefined>,
+    handler: (vote: Vote, context: ListenerContext<Client>) => BallotSpec | undefined | Promise<BallotSpec | undefined>,
   ): Promise<{ cancel(): void }> {
     const ask = this.#deps.callerContext.listener(async (vote: StoredVote, context) => {
       const input = toVote(vote);

@@ -66,7 +66,10 @@ const event = z.strictObject({
   attempts: z.strictObject({ first: z.int(), last: z.int() }).optional().meta({
     description: 'The numbers of the attempts. Consecutive attempts with the same error are one event.',
   }),
-  error: z.strictObject({ code: z.string(), message: z.string() }).optional(),
+  error: z
+    .strictObject({ code: z.string(), message: z.string() })
+    .optional()
+    .meta({ description: 'The error of the attempts or of the death.' }),
   by: z.string().optional().meta({ description: 'The person or program that acted.' }),
   reason: z.string().optional().meta({ description: 'The reason that they gave, or why the task has ended.' }),
   changes: z

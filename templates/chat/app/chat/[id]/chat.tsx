@@ -18,6 +18,9 @@ export function Chat({ id }: { id: string }) {
   const isBusy = status === 'submitted' || status === 'streaming';
   // The status is 'ready' while the browser runs a tool.
   const hasOpenCall = messages.at(-1)?.parts.some((part) => 'state' in part && part.state === 'input-available');
+  const waitsForStaff = messages.some(({ parts }) =>
+    parts.some((part) => part.type === 'data-approval' && part.data.state === 'waiting' && !part.data.mayDecide),
+  );
   // An answer that has failed shows its own error.
   const hasEnding = messages.at(-1)?.parts.at(-1)?.type === 'data-ending';
   // So does a message that was not sent, unless the route has given a reason.
@@ -53,7 +56,7 @@ export function Chat({ id }: { id: string }) {
             <article key={id} className={role} aria-label={role === 'user' ? 'You' : 'Support'}>
               <Parts
                 parts={parts}
-                onDecide={(approval, yes) => run(yes ? transport.approve(approval) : transport.refuse(approval))}
+                onDecide={(approval, yes) => (yes ? transport.approve(approval) : transport.refuse(approval))}
               />
               {transport.deliveryOf(id) === 'sending' && <p className="note">Sending…</p>}
               {transport.deliveryOf(id) === 'unsent' && (
@@ -69,7 +72,11 @@ export function Chat({ id }: { id: string }) {
               )}
             </article>
           ))}
-          {isBusy && isSent && messages.at(-1)?.role === 'user' && <p className="note">Waiting for an answer…</p>}
+          {isBusy && isSent && messages.at(-1)?.role === 'user' && (
+            <p className="note">
+              {waitsForStaff ? 'You get an answer once our staff have decided.' : 'Waiting for an answer…'}
+            </p>
+          )}
           {error && (
             <p className="error" role="alert">
               {error.message}
@@ -97,7 +104,7 @@ export function Chat({ id }: { id: string }) {
         />
         {(isBusy || hasOpenCall) && (
           <button type="button" onClick={() => run(chat.stop())}>
-            Stop
+            {waitsForStaff ? 'Withdraw request' : 'Stop'}
           </button>
         )}
         <button type="submit" className="primary" disabled={draft.trim() === ''}>

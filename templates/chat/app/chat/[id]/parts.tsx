@@ -1,6 +1,7 @@
 // Renders the parts of a message: text, tool calls with their sub-agents and approvals, and an early ending.
 import { getToolName, isToolUIPart, type UIMessage } from 'ai';
 import type { ChatApproval, ChatDelay, ChatEnding } from 'muster/chat/browser';
+import { useState } from 'react';
 
 export type Message = UIMessage<
   unknown,
@@ -16,7 +17,7 @@ type Part = Message['parts'][number];
 
 interface Props {
   parts: Part[];
-  onDecide: (approval: ChatApproval, isApproved: boolean) => void;
+  onDecide: (approval: ChatApproval, isApproved: boolean) => Promise<void>;
 }
 
 const TOOLS: Record<string, string> = {
@@ -26,9 +27,16 @@ const TOOLS: Record<string, string> = {
   track: 'Parcel tracking',
 };
 
-const STATES: Record<string, string> = { 'output-available': 'done', 'output-error': 'no result' };
+const STATES: Record<string, string> = { 'output-available': 'done', 'output-error': 'failed' };
+const UNAPPROVED: Record<string, string> = {
+  waiting: 'needs approval',
+  refused: 'declined',
+  expired: 'not approved',
+  withdrawn: 'not approved',
+};
 
 const DECISIONS = {
+  waiting: 'Waiting for our staff',
   approved: 'Approved',
   refused: 'Declined',
   expired: 'Not answered in time',
@@ -54,10 +62,10 @@ function PartView({ part, parts, onDecide }: Props & { part: Part }) {
   if (!isToolUIPart(part)) return null;
 
   const name = getToolName(part);
-  const isWaiting = parts.some(
-    (one) => one.type === 'data-approval' && one.data.toolCallId === part.toolCallId && one.data.state === 'waiting',
-  );
-  const state = STATES[part.state] ?? (isWaiting ? 'needs approval' : 'in progress');
+  const approval = parts
+    .filter((one) => one.type === 'data-approval')
+    .find(({ data }) => data.toolCallId === part.toolCallId);
+  const state = UNAPPROVED[approval?.data.state ?? ''] ?? STATES[part.state] ?? 'in progress';
   const agent = parts
     .filter((one) => one.type === 'data-agent')
     .find(({ data }) => data.toolCallId === part.toolCallId);
@@ -79,7 +87,12 @@ function PartView({ part, parts, onDecide }: Props & { part: Part }) {
 }
 
 function Approval({ approval, onDecide }: Pick<Props, 'onDecide'> & { approval: ChatApproval }) {
-  const { toolName, input, state } = approval;
+  const { toolName, input, state, mayDecide } = approval;
+  const [problem, setProblem] = useState<Error>();
+  function decide(isApproved: boolean) {
+    setProblem(undefined);
+    onDecide(approval, isApproved).catch(setProblem);
+  }
   return (
     <div className={`approval ${state}`}>
       <p>
@@ -88,14 +101,19 @@ function Approval({ approval, onDecide }: Pick<Props, 'onDecide'> & { approval: 
           ([name, value]) => ` · ${name}: ${typeof value === 'string' ? value : JSON.stringify(value)}`,
         )}
       </p>
-      {state === 'waiting' ? (
+      {state === 'waiting' && mayDecide ? (
         <div>
-          <button type="button" className="primary" onClick={() => onDecide(approval, true)}>
+          <button type="button" className="primary" onClick={() => decide(true)}>
             Approve
           </button>
-          <button type="button" onClick={() => onDecide(approval, false)}>
+          <button type="button" onClick={() => decide(false)}>
             Decline
           </button>
+          {problem && (
+            <p className="error" role="alert">
+              {problem.message}
+            </p>
+          )}
         </div>
       ) : (
         <p className="note">{DECISIONS[state]}</p>
