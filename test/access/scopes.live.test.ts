@@ -237,7 +237,7 @@ describe("another tenant's work", () => {
 
   it('is shown to its own tenant', async () => {
     const [done, dead, decided] = foreign;
-    const ofTask = ['', '/result', '/details', '/chunks', '/stream', '/logs', '/execution', '/artifacts/file.txt'];
+    const ofTask = ['', '/result', '/details', '/chunks', '/stream', '/execution', '/artifacts/file.txt'];
     const paths = [
       ...ofTask.map((part) => `tasks/${done}${part}`),
       ...['tasks', 'runs', 'executions', 'approvals', 'approvals/inbox', 'approvals/decisions', 'dead-letters'],
@@ -422,7 +422,6 @@ describe('a tree', () => {
     const { token } = (await ask('bits', `POST /api/v1/tasks/${id}/stream-token`, { tree: true })).body;
     const streams = await Promise.all([
       open('bits', `/api/v1/tasks/${id}/stream?tree=true`),
-      open('bits', `/api/v1/tasks/${id}/logs/stream?tree=true`),
       fetch(`${http.api.url}/api/v1/tasks/${id}/stream?tree=true&token=${token}`),
     ]);
     await ask('bits', `POST /api/v1/workflows/${id}/events`, { event: 'go' });

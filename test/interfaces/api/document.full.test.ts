@@ -522,6 +522,7 @@ describe('every operation', () => {
     expect((await call('beginBreakerCall', { path: forge })).body).toEqual({});
     expect((await call('endBreakerCall', { path: forge, body: { result: 'succeeded' } })).status).toBe(204);
     expect((await say('reportOutage', held)).status).toBe(204);
+    expect((await say('addLabels', held, { labels: { part: 'gear' } })).status).toBe(204);
     expect((await say('reportWarning', held, { warning: 'never awaited' })).status).toBe(204);
     expect((await say('writeOutput', held, { batch: 1, logs: [{ message: 'halfway' }] })).status).toBe(204);
     expect((await say('writeOutput', held, { batch: 2, chunks: ['x'.repeat(70_000)] })).status).toBe(413);
@@ -1155,6 +1156,7 @@ describe('every error', () => {
     reportProgress: { token: 1, fraction: 1 },
     reportOutage: { token: 1 },
     endBreakerCall: { result: 'succeeded' },
+    addLabels: { token: 1, labels: { part: 'gear' } },
     reportWarning: { token: 1, warning: 'never awaited' },
     writeOutput: { token: 1, batch: 1 },
     extendAttempt: { token: 1, seconds: 1 },

@@ -19,10 +19,10 @@ from . import _processes
 from ._attempt import Attempt
 from ._context import Context, SyncContext, call_handler
 from ._logs import TaskLogHandler, log_to_stderr
+from ._redact import redact
 from ._responder import RequestAttempt
 from ._session import Session
 from ._settings import Endpoint
-from ._redact import redact
 from ._signature import Signature
 from ._transport import Transport, request_chain
 from ._worker import Offer, conclude, handle
