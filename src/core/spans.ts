@@ -337,11 +337,14 @@ export function addRefusalSpan(
 export const publishedTaskSpan = (task: TracedTask, exchange: string): RootSpan | undefined =>
   startRootSpan('producer', `submit ${exchange}`, Object.assign(messaging('submit', 'create', exchange), ofTask(task)));
 
+/** A note may quote an input. */
+const UNTRACED_FIELDS: ReadonlySet<string> = new Set(['event', 'at', 'source', 'note']);
+
 /** Adds a state change of a task as an event to the active span. */
 export function addTaskEvent(record: EmittedRecord): void {
   const attributes: Attributes = {};
   for (const [name, value] of Object.entries(record)) {
-    if (name === 'event' || name === 'at' || name === 'source') continue;
+    if (UNTRACED_FIELDS.has(name)) continue;
     attributes[`muster.${name}`] = typeof value === 'string' ? redactText(value) : value;
   }
   addSpanEvent(record.event, attributes);

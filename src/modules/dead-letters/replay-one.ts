@@ -13,7 +13,6 @@ import { errorRecord, propertyOf } from '../../base/errors/record.js';
 import { compressionOf, parseMessageBody, withPlainBody } from '../../base/json/body.js';
 import { splitTaskId, taskId } from '../../base/names.js';
 import { extrasIn } from '../../base/telemetry/trace-extras.js';
-import { newTraceparent } from '../../base/telemetry/tracing.js';
 import { validate } from '../../base/validation/validate.js';
 import { ATTEMPT_HEADER, PASSES_HEADER, REPLAY_HEADER } from '../../core/messaging/subscriptions/held-event.js';
 import { POLICIES } from '../../core/policies/index.js';
@@ -43,7 +42,7 @@ import { retiredText } from '../../core/queue/task/rules/of-workflow.js';
 import { APPROVAL } from '../../core/queue/task/rules/reserved-keys.js';
 import { UNTRUSTED_APPROVAL } from '../../core/queue/task/untrusted/rules.js';
 import { scheduleOfTask } from '../../core/schedules/rules.js';
-import { taskTraceparent } from '../../core/spans.js';
+import { submitSpan, type TracedSubmit, taskTraceparent } from '../../core/spans.js';
 import { publishedTask, type TaskMessage } from '../../core/tasks/contract.js';
 import type { Ancestry } from '../../core/tasks/replay/ancestry.js';
 import { replayIfWanted } from '../../core/tasks/replay/superseded.js';
@@ -278,7 +277,20 @@ function isPast(message: IncomingMessage, now: number): boolean {
   return typeof deadline === 'string' && Date.parse(deadline) <= now;
 }
 
-async function storeAgain(
+/** Work that has no trace yet gets one, whose root is the span of its submission. */
+function inTrace<T>(
+  { random }: LetterDeps,
+  letter: DeadLetter,
+  given: string | undefined,
+  about: Omit<TracedSubmit, 'exchange'>,
+  submit: (traceparent: string) => T,
+): T {
+  return given === undefined
+    ? submitSpan({ ...about, exchange: letter.exchange ?? letter.queue }, random, submit)
+    : submit(given);
+}
+
+function storeAgain(
   deps: LetterDeps,
   id: string,
   task: TaskMessage,
@@ -286,7 +298,26 @@ async function storeAgain(
   original: IncomingMessage | undefined,
   defaults?: StoredLevel,
 ): Promise<ReplayResult> {
-  const submitted = letter.traceparent ?? task.traceparent ?? newTraceparent(deps.random, true);
+  const about = { run: id, tasks: 1, capability: task.capability, labels: task.labels };
+  return inTrace(deps, letter, letter.traceparent ?? task.traceparent, about, (submitted) =>
+    store(deps, { id, task, letter, original, submitted }, defaults),
+  );
+}
+
+interface Resubmission {
+  readonly id: string;
+  readonly task: TaskMessage;
+  readonly letter: DeadLetter;
+  readonly original: IncomingMessage | undefined;
+  /** The trace context of its submission. */
+  readonly submitted: string;
+}
+
+async function store(
+  deps: LetterDeps,
+  { id, task, letter, original, submitted }: Resubmission,
+  defaults: StoredLevel | undefined,
+): Promise<ReplayResult> {
   // The span of the deleted task is exported. The new task continues below it, and so gets another id.
   const traceparent = letter.death > 0 ? taskTraceparent(id, submitted) : submitted;
   const record = { ...prepareForeign(id, task, traceparent, deps, POLICIES), ...(defaults && { defaults }) };
@@ -338,21 +369,21 @@ async function resend(
   body: Buffer,
   to: Destination,
 ): Promise<ReplayResult> {
-  const { taskCommands, reports, random } = deps;
+  const { taskCommands, reports } = deps;
   const message = messageOf(letter, body, letter.message_id, original);
   switch (letter.source) {
     case 'submit': {
       const spec = decodeRun(message);
-      const traceparent = spec.traceparent ?? letter.traceparent ?? newTraceparent(random, true);
       // The dead letter's id is the idempotency key, so a second replay returns the same run.
       const key = spec.idempotency_key ?? (spec.id === undefined ? letter.id : undefined);
-      const accepted = await taskCommands.submissions.submitRun(
-        key === undefined ? spec : { ...spec, idempotency_key: key },
-        {
+      const keyed = key === undefined ? spec : { ...spec, idempotency_key: key };
+      const about = { run: spec.id, name: spec.name, labels: spec.labels, tasks: spec.tasks.length };
+      const accepted = await inTrace(deps, letter, spec.traceparent ?? letter.traceparent, about, (traceparent) =>
+        taskCommands.submissions.submitRun(keyed, {
           traceparent,
           traceExtras: extrasIn(message.headers),
           isAccepted: true,
-        },
+        }),
       );
       return { outcome: 'done', task: accepted.run };
     }

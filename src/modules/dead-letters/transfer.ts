@@ -102,7 +102,7 @@ export interface Imported {
   readonly known: number;
   /** How many lines had a changed body, which became an edit of their dead letter, if any. */
   readonly corrected?: number;
-  /** Dead letters whose tasks have since been redriven. */
+  /** Dead letters whose tasks have since been redriven or erased. */
   readonly refused: readonly string[];
   /** Lines that are invalid or cannot be published. */
   readonly bad: readonly BadLine[];
@@ -281,6 +281,7 @@ async function importLetter(
   const indexed = { ...letter, ...(published_as && { published_as }) };
   const [kept] = await letters.keep([indexed]);
   if (kept === 'kept') emitter.emit('letter.kept', { letter: id, capability, reason, queue });
+  if (kept === 'gone') return { became: 'refused', ...line };
   await restoreEdit(deps, letter, body, edits);
   return { became: 'imported', ...line };
 }

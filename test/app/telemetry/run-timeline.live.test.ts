@@ -11,6 +11,7 @@ import { JaegerCollector, NONE, type Span } from '../../support/jaeger-collector
 
 const INPUT = 'a-private-input';
 let spans: Span[];
+let ofRefused: Span[];
 let inPython: unknown;
 
 beforeAll(async () => {
@@ -22,7 +23,7 @@ beforeAll(async () => {
   const pr = capability('open-pr', { retry: { max_attempts: 2, base_ms: 1 } }).handle((_, { attempt }) => {
     if (attempt < 3) throw new Error('No such branch');
   });
-  const scan = capability('scan').handle(() => null);
+  const scan = capability('scan').handle((_, context) => context.progress(0.5, INPUT));
   const agents = await Promise.all([agent('scanner', scan).start(client), agent('forge', pr).start(client)]);
   const runEnds = (count: number) =>
     eventually(
@@ -48,6 +49,16 @@ beforeAll(async () => {
     );
     await runEnds(2);
     inPython = await client.result('r.upgrade');
+    const body = Buffer.from(JSON.stringify({ id: 'typo', unknown: 1, tasks: [{ key: 'scan', capability: 'scan' }] }));
+    const { ports, config } = client.instance;
+    await ports.bus.publish({ exchange: `${config.MUSTER_PREFIX}.submit`, routingKey: 'run', body });
+    await eventually(
+      () => ports.letters.count(),
+      (count) => count === 1,
+    );
+    await http.ask('PATCH /api/v1/dead-letters/typo', { body: { patch: [{ op: 'remove', path: '/unknown' }] } });
+    await client.deadLetters.replay({ ids: ['typo'] });
+    await runEnds(3);
   } finally {
     await killPythons();
     await Promise.all(agents.map((one) => one.stop()));
@@ -56,6 +67,7 @@ beforeAll(async () => {
     collector.stop();
   }
   spans = collector.otlpSpans().filter(({ tags }) => tags['muster.run.id'] === 'r');
+  ofRefused = collector.otlpSpans().filter(({ tags }) => tags['muster.run.id'] === 'typo');
 });
 
 const first = (name: string): Span => spans.find((span) => span.name === name)!;
@@ -85,6 +97,11 @@ it('has a span for the run and for each task, and one more for each later end', 
     '    upgrade: completed',
   ]);
   expect(new Set(spans.map(({ id }) => id)).size).toBe(spans.length);
+});
+
+it('gives the trace of a refused run a root when it is replayed', () => {
+  const ids = ofRefused.map(({ id }) => id);
+  expect(ofRefused.filter(({ parent }) => !ids.includes(parent)).map(({ parent }) => parent)).toEqual([NONE]);
 });
 
 it('begins the dead letter where its task ended', () => {

@@ -14,6 +14,13 @@
 
 -- @include core/queue/task/common
 -- @include common
+-- @lazy core/queue/timers/tombstones
+
+-- An import or a new publication may bring back the message of erased work.
+local function is_erased(task, json)
+  local id = task ~= '' and task or published_id_in(json)
+  return id and lazy.tombstones.is_erased(id)
+end
 
 local answers = {}
 for i = 4, #ARGV, 9 do
@@ -24,6 +31,8 @@ for i = 4, #ARGV, 9 do
     answer = 'gone'
   elseif is_indexed(id, died_at) then
     answer = 'known'
+  elseif is_erased(task, json) then
+    answer = 'gone'
   elseif json == '' then
     answer = 'missing'
   else

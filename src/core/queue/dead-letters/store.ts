@@ -14,8 +14,8 @@ export interface LetterKey {
 }
 
 /**
- * known: already indexed. kept: added by this call. missing: valid but not indexed. gone: replayed or discarded, or the
- * task is no longer dead or has died again.
+ * known: already indexed. kept: added by this call. missing: valid but not indexed. gone: replayed, discarded or erased, or
+ * the task is no longer dead or has died again.
  */
 export type LetterStatus = 'known' | 'kept' | 'missing' | 'gone';
 

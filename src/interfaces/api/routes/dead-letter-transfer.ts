@@ -20,7 +20,7 @@ const imported = gives(
       .optional()
       .meta({ description: 'The number of lines whose changed body became an edit, if any.' }),
     refused: z.array(z.string()).meta({
-      description: 'Ids of dead letters that were not imported because their tasks were redriven after the export.',
+      description: 'Ids of dead letters that were not imported because their tasks were redriven or erased after the export.',
     }),
     bad: z
       .array(badLine)

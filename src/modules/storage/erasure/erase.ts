@@ -22,7 +22,7 @@ import type { TenantHost } from '../../tenancy/tenants/ports.js';
 import { LABEL, seriesName } from '../../views/throughput/charts/measures.js';
 import { MAX_LISTED_ROOTS, type Selection, type WorkErasure, workCounts } from './contract.js';
 import { TreeOwnership } from './ownership.js';
-import { requireFinished, selectRoots, sharedBlobs, tasksOf } from './select.js';
+import { requireFinished, requireOneSubject, selectRoots, sharedBlobs, tasksOf } from './select.js';
 
 export interface EraseWorkOptions {
   readonly dryRun: boolean;
@@ -55,8 +55,7 @@ export async function eraseWork(
   const data = dataOf(instance);
   const counts = Object.fromEntries(Object.keys(workCounts.shape).map((kind) => [kind, 0])) as WorkErasure['counts'];
   const erasure: WorkErasure = { dry_run: dryRun, status: 'incomplete', roots: [], counts, problems: [] };
-  const owns = new TreeOwnership(nameOf(selection), ports.tasks, data[0]);
-  owns.labels = selection.labels;
+  const owns = new TreeOwnership(nameOf(selection), instance, data[0], selection.labels);
   const visit: TreeVisit = {
     instance,
     data,
@@ -79,6 +78,7 @@ export async function eraseWork(
   // A recovery would bring back what it has not reached yet.
   await ports.recovery?.completed();
   await checkStores(visit);
+  await instance.inputLabels.load();
   const plan = await planOf(visit, await selectRoots(visit, selection));
   const roots = [...plan.trees].flatMap(([root, tasks]) => (tasks.length > 0 ? [root] : []));
   counts.trees = roots.length;
@@ -110,6 +110,7 @@ async function planOf(visit: TreeVisit, roots: readonly string[]): Promise<Plan>
     const tasks = await tasksOf(visit, root);
     const ids = tasks.map(({ id }) => id);
     owns.ids.add(root);
+    requireOneSubject(root, tasks, owns.labels ?? {});
     await requireFinished(visit, root, tasks);
     await stopTasks(visit, survey, tasks);
     // A task may have joined a run of another tree.
@@ -125,7 +126,7 @@ async function planOf(visit: TreeVisit, roots: readonly string[]): Promise<Plan>
   for (const id of barred) owns.ids.add(id);
   // A dead letter outlives its task, and only its message shows whose it is.
   await visitLetters({ ...visit, purpose: 'count', found: async () => {} });
-  return { trees, barred: [...barred, ...owns.expired], survey };
+  return { trees, barred: [...barred, ...owns.expired, ...owns.refused], survey };
 }
 
 async function bar(visit: TreeVisit, { trees, barred }: Plan): Promise<void> {

@@ -3,11 +3,17 @@
 import { fieldsOfBody } from '../../../base/json/body.js';
 import { splitTaskId } from '../../../base/names.js';
 import type { JournalEntry } from '../../../core/journal/store.js';
+import type { LabelsOfInput } from '../../../core/queue/dead-letters/labels.js';
+import { readLetter } from '../../../core/queue/dead-letters/letter.js';
+import type { LabelEntry } from '../../../core/queue/task/labels.js';
 import type { Labels } from '../../../core/tasks/contract.js';
 import { parametersOf } from '../../dead-letters/large-input.js';
 import type { QueuedLetter } from '../../dead-letters/walk.js';
 import { Ownership } from '../../tenancy/tenants/data/ownership.js';
+import type { TenantData } from '../../tenancy/tenants/data/redis-store.js';
 import type { Conversation, Fields } from '../../tenancy/tenants/data/store.js';
+import type { TenantHost } from '../../tenancy/tenants/ports.js';
+import { NotErasable } from './errors.js';
 
 export class TreeOwnership extends Ownership {
   /** The ids of runs, which stand for all their tasks, and of single tasks. */
@@ -16,7 +22,16 @@ export class TreeOwnership extends Ownership {
   readonly expired = new Set<string>();
   /** The votes that its workflows have opened. */
   readonly votes = new Set<unknown>();
-  labels: Labels | undefined;
+  /** The ids of its refused messages that no stored work has. */
+  readonly refused = new Set<string>();
+  readonly labels: Labels | undefined;
+  readonly #instance: TenantHost;
+
+  constructor(name: string, instance: TenantHost, data: TenantData, labels: Labels | undefined) {
+    super(name, instance.ports.tasks, data);
+    this.labels = labels;
+    this.#instance = instance;
+  }
 
   async task(id: unknown): Promise<boolean> {
     return typeof id === 'string' && (this.ids.has(id) || this.ids.has(splitTaskId(id).run) || this.expired.has(id));
@@ -41,13 +56,42 @@ export class TreeOwnership extends Ownership {
       return this.#hasLabels(row.options?.labels) || this.row(row, (id) => this.task(id));
     }
     const body = fieldsOfBody(message);
-    const { task, root = body.root, published_as: refused, message_id: messageId } = letter;
+    const { task, root = body.root } = letter;
+    if (task === undefined) return this.#refusal({ letter, message }, root);
     const hasLabels = this.#hasLabels(letter.labels ?? body.labels);
-    if (task === undefined) return hasLabels || (await this.task(root)) || this.task(refused?.id ?? messageId);
     const isExpired = (await this.tasks.missing([task])).length > 0;
     const isOwn = (await this.message({ ...body, id: task, root })) || (isExpired && hasLabels);
     if (isOwn && isExpired) this.expired.add(task);
     return isOwn;
+  }
+
+  /** Throws NOT_ERASABLE for a run in which only some tasks would have had the labels. */
+  async #refusal({ letter, message }: QueuedLetter, root: unknown): Promise<boolean> {
+    const { inputLabels, ports } = this.#instance;
+    const id = letter.published_as?.id ?? letter.message_id;
+    const hasLabelsWith = (isUsed: (label: LabelEntry) => boolean): boolean => {
+      const ofInput: LabelsOfInput = (capability, input) => inputLabels.labelsOf(capability, input).filter(isUsed);
+      return this.#hasLabels(readLetter(message, letter.queue, ofInput).labels ?? fieldsOfBody(message).labels);
+    };
+    const isOwn =
+      hasLabelsWith(() => true) ||
+      // Its capability may have stopped declaring the label since.
+      this.#hasLabels((await ports.letters.find(letter.id))?.labels) ||
+      (await this.task(root)) ||
+      (await this.task(id));
+    if (!isOwn && hasLabelsWith(([name, value]) => this.labels?.[name] === value))
+      throw NotErasable(
+        `the refused run in the dead letter '${letter.id}' also has tasks whose labels have other values`,
+        'discard that dead letter, and repeat this',
+      );
+    const published = letter.published_as?.id;
+    if (isOwn && published !== undefined && !(await this.#isStored(published))) this.refused.add(published);
+    return isOwn;
+  }
+
+  async #isStored(id: string): Promise<boolean> {
+    const { tasks } = this.#instance.ports;
+    return ((await tasks.find(id)) ?? (await tasks.findRun(id))) !== undefined;
   }
 
   async row(row: unknown, ownsTask: (id: unknown) => Promise<boolean>): Promise<boolean> {

@@ -45,6 +45,17 @@ async function rootsWith(visit: Visit, labels: Labels): Promise<string[]> {
   return [...tops.union(below)];
 }
 
+/** Throws NOT_ERASABLE if a task of a tree that these labels have selected is about another subject. */
+export function requireOneSubject(root: string, tasks: readonly Task[], labels: Labels): void {
+  for (const task of tasks)
+    for (const [name, value] of Object.entries(labels))
+      if ((task.labels?.[name] ?? value) !== value)
+        throw NotErasable(
+          `the tree '${root}' also has the task '${task.id}', whose label '${name}' has another value`,
+          `erase all of that tree with 'muster erase ${root}', or wait until its retention ends, and repeat this`,
+        );
+}
+
 /** Those of the root's own run come last, so that an interrupted erasure finds the tree again. */
 export async function tasksOf({ instance }: Visit, root: string): Promise<Task[]> {
   if (splitTaskId(root).run !== root)

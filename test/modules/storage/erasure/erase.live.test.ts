@@ -1,8 +1,11 @@
 // Two trees store a marker in everything. After one is erased, every key, row, message and blob is searched for it.
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { capability, workflow } from '../../../../src/index.js';
 import { eraseWork } from '../../../../src/modules/storage/erasure/erase.js';
 import { environmentOf, json, muster } from '../../../interfaces/cli/terminal.js';
 import { eventually } from '../../../support/eventually.js';
+import { aFolder } from '../../../support/muster-program.js';
 import { describeWithPostgres, postgresUrl } from '../../../support/postgres.js';
 import type { Settings, World } from '../../../support/world.js';
 import { kindsOf, placesWith } from '../../tenancy/tenants/places.js';
@@ -172,6 +175,40 @@ function erases(settings: () => Promise<Settings>, stores: readonly string[]): v
 
 describe('in Redis', () =>
   erases(async () => ({}), ['redis body', 'redis once', 'redis journal', 'redis workflow-log']));
+
+it('uses the labels of inputs, spares mixed work, and bars what it has erased', async () => {
+  planted = await tenantWorld({});
+  ({ w } = planted);
+  const { client } = w;
+  const env = environmentOf(w);
+  await w.join(
+    'cat',
+    capability('bill', { labelFields: ['customer'] }).handle(() => null),
+  );
+  const bill = (key: string, customer: string) => ({ key, capability: 'bill', parameters: { customer } });
+  const erase = (customer: string) => client.erase({ labels: { customer } });
+  const letters = (count: number) =>
+    eventually(
+      () => client.instance.ports.letters.count(),
+      (found) => found === count,
+    );
+
+  await client.runOutcome(await client.run({ id: 'both', tasks: [bill('a', 'bob'), bill('b', 'cy')] }));
+  await expect(erase('bob')).rejects.toThrow(/'both.b'.*another value.*muster erase both/);
+  await publish('submit', 'run', { id: 'mixed', unknown: 1, tasks: [bill('a', 'di'), bill('b', 'cy')] });
+  const refused = { id: 'refused', unknown: 1, tasks: [bill('a', A)] };
+  await publish('submit', 'run', refused);
+  await letters(2);
+  await expect(erase('di')).rejects.toThrow(/refused run .* other values/);
+
+  const file = join(aFolder(), 'letters.jsonl');
+  writeFileSync(file, (await muster(['dlq', 'export', '--label', `customer=${A}`], env)).out);
+  expect(await erase(A)).toMatchObject({ status: 'completed', counts: { dead_letters: 1 } });
+  expect(await placesWith(w, A)).toEqual([[]]);
+  expect((await json(['dlq', 'import', file], env)).document).toMatchObject({ imported: 0 });
+  await letters(1);
+  await expect(client.run({ id: 'refused', tasks: [bill('a', A)] })).rejects.toMatchObject({ code: 'WORK_ERASED' });
+}, 60_000);
 
 describeWithPostgres('with PostgreSQL', () =>
   erases(

@@ -239,7 +239,7 @@ function importText({ imported, known, corrected, refused, bad, stopped }: Impor
     left.length + ended.length === 0
       ? []
       : ['Next: correct this and import the whole file again. Existing dead letters are not imported twice.'];
-  const counts = `${imported} imported, ${known} already existed, ${refused.length} refused because their tasks were redriven after the export`;
+  const counts = `${imported} imported, ${known} already existed, ${refused.length} refused because their tasks were redriven or erased after the export`;
   const edited = corrected ? [`${count(corrected, 'correction')} stored for the next replay`] : [];
   return [...left, ...rest, ...ended, counts, ...edited, ...again];
 }
