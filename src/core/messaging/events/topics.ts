@@ -13,7 +13,6 @@ import { isTopic, limitKey } from '../../../base/names.js';
 import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { currentExtras } from '../../../base/telemetry/tracing.js';
 import type { CoreInstance } from '../../instance.js';
-import type { ListenerContext } from '../../ports/listener-context.js';
 import { eventsReferrer } from '../../ports/retention/store.js';
 import type { Untrusted } from '../../queue/task/untrusted/contract.js';
 import { publishSpan } from '../../spans.js';
@@ -39,11 +38,7 @@ export interface TopicEvent {
   readonly untrusted?: Untrusted;
   readonly [field: string]: unknown;
 }
-export type TopicHandler<Client = unknown> = (
-  event: TopicEvent,
-  context: ListenerContext<Client>,
-) => void | Promise<void>;
-/** A TopicHandler with its context. */
+/** The handler of a subscription, with its context applied. */
 export type EventReceiver = (event: TopicEvent) => void | Promise<void>;
 
 /**

@@ -8,10 +8,11 @@ import { isRecord } from '../../../base/is-record.js';
 import { parseMessageBody } from '../../../base/json/body.js';
 import { type HandlerCall, type Middleware, throughMiddleware } from '../../../base/middleware.js';
 import { isoTime } from '../../../base/time/clock.js';
+import type { ListenerContext } from '../../ports/listener-context.js';
 import type { Failure } from '../../queue/attempt/rules/verdict.js';
 import { failureOf } from '../../queue/attempt/settle.js';
 import { deliverySpan } from '../../spans.js';
-import type { EventReceiver, TopicEvent, TopicHandler } from '../events/topics.js';
+import type { EventReceiver, TopicEvent } from '../events/topics.js';
 import { deliveries, deliveryOf } from './event-delivery.js';
 import { readData, type Topic } from './topic.js';
 
@@ -20,6 +21,8 @@ export const unhandledEvent = (): Error =>
     'The event',
     "its topic is not among the subscriber's. Add the topic and replay the event, or discard it; 'replace' stops further ones",
   );
+
+type TopicHandler<Client> = (event: TopicEvent, context: ListenerContext<Client>) => void | Promise<void>;
 
 /** The handler inside the application's middleware. */
 export function wrapHandler<Client>(

@@ -84,7 +84,9 @@ export const history = gives(
   'History',
   z.strictObject({
     events: z.array(event).meta({ description: 'Oldest first.' }),
-    total: z.strictObject({ tasks: z.int(), attempts: z.int(), deaths: z.int(), replays: z.int() }),
+    total: z
+      .strictObject({ tasks: z.int(), attempts: z.int(), deaths: z.int(), replays: z.int() })
+      .meta({ description: 'The counts of all its tasks.' }),
     open: z.array(why.pick({ id: true, reason: true, sentence: true, plain: true, hint: true })).meta({
       description: 'Why work is unfinished or needs a repair, for up to 20 tasks that wait for no other listed task.',
     }),
