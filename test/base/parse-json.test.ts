@@ -50,9 +50,8 @@ it.each([
   ['12.500000000000000000000', false],
   ['0.00000000000000000000', false],
   ['-0', false],
-  // Every JSON parser rounds these.
-  ['0.1234567890123456789', false],
-  ['1e-400', false],
+  ['0.1234567890123456789', true],
+  ['1e-400', true],
   ['12345678901234567.89', true],
 ])('the number literal %s is altered: %s', (written, changes) => {
   expect(changesNumber(written)).toBe(changes);

@@ -27,6 +27,7 @@ const OTHER_KEYS = {
   letter: 'an index of RabbitMQ',
   triggerLog: 'a log',
   erasedEvents: 'written by an erasure, which can be repeated',
+  erased: 'written by an erasure, which can be repeated',
   blobLocation: 'managers derive it from MUSTER_BLOBS',
 };
 

@@ -24,7 +24,11 @@ const stage = () => {
   };
 };
 
+afterEach(() => jest.restoreAllMocks());
+
 it('computes one overview per store for concurrent callers', async () => {
+  // The second must not pass on a busy machine.
+  jest.spyOn(performance, 'now').mockReturnValue(performance.now());
   const { stores } = stage();
   const first = sharedOverview(stores);
   expect(sharedOverview({ ...stores })).toBe(first);
