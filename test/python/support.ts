@@ -14,6 +14,7 @@ export const FRAMEWORK_TESTS = [
   'tests/test_langgraph_oracle.py',
   'tests/test_langgraph_writes.py',
   'tests/test_identity.py',
+  'tests/test_paid_calls.py',
   'tests/test_pydantic_ai_alone.py',
   'tests/test_varying_deps.py',
 ];

@@ -4,7 +4,7 @@ import type { Services } from '../../core/adapter/index.js';
 import { calibrationOf } from './account.js';
 import { configuredPrices } from './configured.js';
 import { estimateInput, SAMPLE } from './estimate.js';
-import type { Price } from './prices.js';
+import { type Price, rounded } from './prices.js';
 import type { Answer, ModelRequest, NamedModel, Part } from './protocol.js';
 import { type Interruption, type Measured, Meter } from './quote.js';
 import type { Described, ReportedUsage } from './remote-contract.js';
@@ -27,7 +27,8 @@ export function meterOf(services: Services, root: string, call: Description, def
 
 export function measureUsage(meter: Meter, usage: ReportedUsage, cut?: Interruption): Measured {
   const report = { ...(usage.model && { modelId: usage.model }), ...(usage.tier && { tier: usage.tier }) };
-  return meter.measure(answerOf(usage), report, cut);
+  const measured = meter.measure(answerOf(usage), report, cut);
+  return usage.usd === undefined ? measured : { ...measured, cost: { ...measured.cost, usd: rounded(usage.usd) } };
 }
 
 const camelCased = (fields: object): object =>

@@ -39,7 +39,7 @@ const SCRIPTED_PRICE: Price = { input: 1, output: 5 };
 
 /** How a request is served. */
 export interface Service {
-  /** OpenAI's service tier. */
+  /** The service tier of OpenAI or Google, or 'batch'. */
   readonly tier?: unknown;
   /** Anthropic's speed. */
   readonly speed?: unknown;
@@ -60,7 +60,7 @@ export const rounded = (usd: number): number => Math.round(usd * 1e9) / 1e9;
 
 /** `byProvider`: the `providerOptions` of a request, or the `providerMetadata` of an answer. */
 export const serviceIn = (byProvider: unknown): Service => ({
-  tier: valueAt(byProvider, 'openai', 'serviceTier') ?? valueAt(byProvider, 'azure', 'serviceTier'),
+  tier: ['openai', 'azure', 'google', 'vertex'].map((name) => valueAt(byProvider, name, 'serviceTier')).find(Boolean),
   speed: valueAt(byProvider, 'anthropic', 'speed'),
   region: valueAt(byProvider, 'anthropic', 'inferenceGeo'),
 });
@@ -162,7 +162,8 @@ function listingOf(model: Pick<Model, 'provider' | 'modelId'>, nowMs: number, an
     const found = calcPrice({}, id, { providerId, timestamp });
     if (found === null) continue;
     const cost: Listing['cost'] = (tokens, tier) => {
-      const priceContext = typeof tier === 'string' ? { service_tier: tier } : undefined;
+      const field = tier === 'batch' ? 'processing' : 'service_tier';
+      const priceContext = typeof tier === 'string' ? { [field]: tier } : undefined;
       return calcPrice(usageOf(tokens), id, { providerId, timestamp, priceContext })!;
     };
     return { model: found.model, cost };

@@ -10,6 +10,13 @@ export interface Report {
   tier?: string;
 }
 
+/** The Gemini API has `serviceTier`, and Vertex AI has a `trafficType` such as 'ON_DEMAND_PRIORITY'. */
+function googleTierIn(usage: unknown): string | undefined {
+  const named = propertyOf(usage, 'serviceTier') ?? propertyOf(usage, 'trafficType');
+  if (typeof named !== 'string') return undefined;
+  return /(flex|priority)$/i.exec(named)?.[0].toLowerCase() ?? 'standard';
+}
+
 /**
  * Returns a model that behaves like `model`, and a report that fills as its response arrives. Its stream is only async
  * iterable, for withTimeout().
@@ -23,7 +30,7 @@ export function reporting(model: Model): { readonly model: Model; readonly repor
     const given = Object.entries(Object(usage)).filter(([, value]) => value !== null);
     if (given.length > 0) report.usage = { ...report.usage, ...Object.fromEntries(given) };
     if (typeof modelId === 'string' && modelId !== '') report.modelId = modelId;
-    const tier = propertyOf(body, 'service_tier');
+    const tier = propertyOf(body, 'service_tier') ?? googleTierIn(usage);
     if (typeof tier === 'string') report.tier = tier;
   };
   const reader: Model = {

@@ -4,7 +4,9 @@
 // replaced in the model's answer, before any node sees it. The new id depends only on where the model was called, so a
 // node that restarts gets the same one. clients/python/src/muster/langgraph/_call_ids.py has the same rule.
 
-import type { AIMessage, BaseMessage } from '@langchain/core/messages';
+import type { BaseLanguageModelInput } from '@langchain/core/language_models/base';
+import { BaseChatModel } from '@langchain/core/language_models/chat_models';
+import type { AIMessage, AIMessageChunk, BaseMessage } from '@langchain/core/messages';
 import type { ChatGeneration, LLMResult } from '@langchain/core/outputs';
 import { AsyncLocalStorageProviderSingleton } from '@langchain/core/singletons';
 import { digestOf } from '../../base/json/digest.js';
@@ -21,39 +23,67 @@ interface Claims {
 
 type Generate = (this: unknown, ...args: unknown[]) => unknown;
 
-/** For BaseChatModel.generate(). */
-export const separatingCallIds = (generate: Generate): Generate =>
-  async function (prompts, ...rest) {
-    const { configurable, metadata } = AsyncLocalStorageProviderSingleton.getRunnableConfig() ?? {};
-    const result = (await generate.call(this, prompts, ...rest)) as LLMResult;
-    const claims: Claims | undefined = configurable?.__pregel_checkpointer;
-    if (claims?.separatesCallIds !== true) return result;
+/** Returns the id for the call at position `i` of an answer. Call it once for each call, in their order. */
+type Separate = (id: string, i: number) => Promise<string>;
+
+/** For the answers to the prompts of one call. undefined: the calling code keeps the provider's ids. */
+function separatorsHere(): ((prompt: readonly BaseMessage[], index: number) => Separate) | undefined {
+  const { configurable, metadata } = AsyncLocalStorageProviderSingleton.getRunnableConfig() ?? {};
+  const claims: Claims | undefined = configurable?.__pregel_checkpointer;
+  if (claims?.separatesCallIds !== true) return undefined;
+  return (prompt, index) => {
     // The prompt may be only a part of the conversation.
     const input: unknown = configurable.__pregel_scratchpad?.currentTaskInput;
     const state = (Array.isArray(input) ? input : Object.values(Object(input))).filter(Boolean);
+    const used = new Set([prompt, state].flat(2).flatMap(idsIn));
+    const place = `${nodeOf(metadata)} ${prompt.length} ${index}`;
+    return async (id, i) => {
+      const isNew = !used.has(id);
+      used.add(id);
+      return isNew && (await claims.claimCallId(id, digestOf(place))) ? id : uniqueCallId(id, `${place} ${i}`);
+    };
+  };
+}
+
+/** For BaseChatModel.generate(). */
+export const separatingCallIds = (generate: Generate): Generate =>
+  async function (prompts, ...rest) {
+    const separatorOf = separatorsHere();
+    const result = (await generate.call(this, prompts, ...rest)) as LLMResult;
+    if (separatorOf === undefined) return result;
     const generations = result.generations.map(async ([first, ...others], i) => {
       if (first === undefined) return [];
-      const prompt = (prompts as BaseMessage[][])[i]!;
       const answer = (first as ChatGeneration).message as AIMessage;
-      const place = `${nodeOf(metadata)} ${prompt.length} ${i}`;
-      const message = await separated(answer, [prompt, state], place, claims);
+      const given = idsIn(answer);
+      if (given.length === 0) return [first, ...others];
+      const own = await Promise.all(given.map(separatorOf((prompts as BaseMessage[][])[i]!, i)));
+      const message = withIds(answer, given, own);
       return [message === answer ? first : { ...first, message }, ...others];
     });
     result.generations = await Promise.all(generations);
     return result;
   };
 
-async function separated(answer: AIMessage, earlier: unknown[], place: string, claims: Claims): Promise<AIMessage> {
-  const given = idsIn(answer);
-  if (given.length === 0) return answer;
-  const used = new Set(earlier.flat(2).flatMap(idsIn));
-  const claimed = given.map(async (id, i) => {
-    const isFirst = !used.has(id) && given.indexOf(id) === i && (await claims.claimCallId(id, digestOf(place)));
-    return isFirst ? id : uniqueCallId(id, `${place} ${i}`);
-  });
-  const own = await Promise.all(claimed);
-  return own.every((id, i) => id === given[i]) ? answer : withIds(answer, given, own);
-}
+/** For the method behind BaseChatModel.stream(). A provider may repeat an id in every chunk of its call. */
+export const separatingStreamedIds = (stream: Generate): Generate =>
+  function (input, ...rest) {
+    const separatorOf = separatorsHere();
+    const chunks = stream.call(this, input, ...rest) as AsyncGenerator<AIMessageChunk>;
+    if (separatorOf === undefined) return chunks;
+    return (async function* () {
+      const prompt = BaseChatModel['_convertInputToPromptValue'](input as BaseLanguageModelInput).toChatMessages();
+      const separate = separatorOf(prompt, 0);
+      const known = new Map<string, Promise<string>>();
+      for await (const chunk of chunks) {
+        const calls = chunk.tool_call_chunks?.filter(({ id }) => id) ?? [];
+        const given = calls.map(({ id }) => id!);
+        const own = calls.map(({ id, index }) =>
+          known.getOrInsertComputed(`${index} ${id}`, () => separate(id!, known.size)),
+        );
+        yield withIds(chunk, given, await Promise.all(own));
+      }
+    })();
+  };
 
 function idsIn(message: unknown): string[] {
   const calls: unknown = Object(message).tool_calls;
@@ -62,6 +92,7 @@ function idsIn(message: unknown): string[] {
 
 /** A copy, since a cache may hold the message. Providers also read their calls from its other lists. */
 function withIds(message: AIMessage, given: readonly string[], own: readonly string[]): AIMessage {
+  if (own.every((id, i) => id === given[i])) return message;
   const replaced = (value: unknown): unknown => {
     if (!Array.isArray(value)) return value;
     const left: (string | null)[] = [...given];

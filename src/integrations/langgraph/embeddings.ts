@@ -1,5 +1,4 @@
 // Charges LangChain's embedding models, which report nothing to callbacks. Python's are in _embeddings.py.
-import { AsyncLocalStorageProviderSingleton } from '@langchain/core/singletons';
 import { currentWork } from '../../core/context/running-work.js';
 import type { Price } from '../ai/prices.js';
 import { meterOfWork } from './meter.js';
@@ -40,7 +39,6 @@ export class MeteredEmbeddings implements Embedder {
   async #charged<T>(texts: readonly string[], embed: () => Promise<T>): Promise<T> {
     const meter = meterOfWork(currentWork());
     if (meter === undefined || texts.length === 0) return embed();
-    const node = AsyncLocalStorageProviderSingleton.getRunnableConfig()?.metadata?.langgraph_node;
-    return meter.around({ ...describeEmbedding(this.#model, texts), prices: this.#prices }, node, embed);
+    return meter.around({ ...describeEmbedding(this.#model, texts), prices: this.#prices }, embed);
   }
 }

@@ -1,8 +1,10 @@
 // Reserves and charges the calls of LangChain models that a handler makes, in a graph or elsewhere.
 
 import { BaseCallbackHandler, type HandleLLMNewTokenCallbackFields } from '@langchain/core/callbacks/base';
+import type { ChatModelStreamEvent } from '@langchain/core/language_models/event';
 import { type AIMessageChunk, type BaseMessage, HumanMessage } from '@langchain/core/messages';
 import type { ChatGenerationChunk, LLMResult } from '@langchain/core/outputs';
+import { AsyncLocalStorageProviderSingleton } from '@langchain/core/singletons';
 import { propertyOf } from '../../base/errors/record.js';
 import { causesOf } from '../../base/errors/retry-advice.js';
 import { type CallReservation, type Context, servicesOf } from '../../core/adapter/index.js';
@@ -16,7 +18,7 @@ import { cutOffText, fullContextText } from '../ai/output-limit.js';
 import { meaningOf, receivedBefore } from '../ai/provider.js';
 import type { Interruption, Meter } from '../ai/quote.js';
 import type { ReportedUsage } from '../ai/remote-contract.js';
-import { describeCall, type Fields, isCutOff, usageOf } from './model-calls.js';
+import { describeCall, embeddingIn, type Fields, isCutOff, usageOf } from './model-calls.js';
 import { asOneCall, hookModels, METER_NAME, outerWatcher, refuseCall, watchCall } from './model-hooks.js';
 
 interface Call extends Omit<Bill, 'cost'> {
@@ -57,10 +59,36 @@ export function meterOfWork(work: RunningWork | undefined): ModelMeter | undefin
   return context && (meters.get(context) ?? new ModelMeter(context));
 }
 
+/** By AsyncCaller: the embedding model whose responses it has received. */
+const embedders = new WeakMap<object, Description>();
+
+/**
+ * LangChain's embedding models share no method, so one that is not wrapped is recognized by its first response. That
+ * request is charged afterwards. The later ones are also reserved, although their size is unknown.
+ */
+async function chargingEmbeddings(work: RunningWork, sender: object, send: () => Promise<unknown>): Promise<unknown> {
+  const known = embedders.get(sender);
+  if (known !== undefined) return meterOfWork(work)?.around(known, send, (sent) => embeddingIn(sent)?.usage) ?? send();
+  const response = await send();
+  const found = embeddingIn(response);
+  if (found === undefined) return response;
+  embedders.set(sender, found.described);
+  await meterOfWork(work)?.record(found.described, found.usage);
+  return response;
+}
+
 export const modelsHooked = hookModels(() => {
   const work = currentWork();
-  return work && { findMeter: () => meterOfWork(work) };
+  return (
+    work && {
+      findMeter: () => meterOfWork(work),
+      sendOther: (sender, send) => chargingEmbeddings(work, sender, send),
+    }
+  );
 });
+
+const currentNode = (): string | undefined =>
+  AsyncLocalStorageProviderSingleton.getRunnableConfig()?.metadata?.langgraph_node;
 
 export class ModelMeter extends BaseCallbackHandler {
   override name = METER_NAME;
@@ -112,6 +140,15 @@ export class ModelMeter extends BaseCallbackHandler {
       Array.isArray(message?.content) && message.content.some(({ type }) => /thinking|reasoning/.test(type));
   }
 
+  /** A call reports either these events or tokens. */
+  override handleChatModelStreamEvent(event: ChatModelStreamEvent, id: string): void {
+    const call = this.#calls.get(id);
+    if (call === undefined || event.event !== 'content-block-delta') return;
+    const { delta } = event;
+    call.receivedBytes += Buffer.byteLength(delta.type === 'text-delta' ? delta.text : JSON.stringify(delta));
+    call.hasReasoned ||= delta.type === 'reasoning-delta';
+  }
+
   override async handleLLMEnd(result: LLMResult, id: string, _parent?: string, _tags?: string[], extra?: Fields) {
     const call = this.#calls.get(id);
     const usage = usageOf(result);
@@ -134,27 +171,41 @@ export class ModelMeter extends BaseCallbackHandler {
     return this.handleChainEnd(error, run);
   }
 
-  /** Meters a call that reaches no callback, and whose usage is unknown. */
-  async around<T>(described: Description, step: string | undefined, send: () => Promise<T>): Promise<T> {
+  /** Meters a call that reaches no callback. Its usage is estimated, unless `usageIn` finds it. */
+  async around<T>(
+    described: Description,
+    send: () => Promise<T>,
+    usageIn?: (result: T) => ReportedUsage | undefined,
+  ): Promise<T> {
     await modelsHooked;
     const id = servicesOf(this.#context.client).names.name(12);
     return asOneCall(async () => {
-      await this.#begin(id, described, { step });
+      await this.#begin(id, described, { step: currentNode() });
       const result = await send().catch(async (error) => {
         await this.handleLLMError(error, id);
         throw error;
       });
-      await this.#end(id, { received_bytes: 0 });
+      await this.#end(id, usageIn?.(result) ?? { received_bytes: 0 });
       return result;
     });
   }
 
-  async #begin(id: string, described: Description, { step, parent, signal }: Beginning): Promise<void> {
-    signal?.throwIfAborted();
+  /** Charges a call that was not reserved. */
+  async record(described: Description, usage: ReportedUsage): Promise<void> {
+    const { account, meter, model } = await this.#accountFor(described);
+    await account.settle({ model, step: currentNode(), ...measureUsage(meter, usage) });
+  }
+
+  async #accountFor(described: Description): Promise<Pick<Call, 'account' | 'meter' | 'model'>> {
     const account = await Account.of(this.#context);
     const prices = { ...this.#prices, ...described.prices };
     const meter = meterOf(servicesOf(this.#context.client), account.root, { ...described, prices });
-    const model = nameOf(modelOf(described));
+    return { account, meter, model: nameOf(modelOf(described)) };
+  }
+
+  async #begin(id: string, described: Description, { step, parent, signal }: Beginning): Promise<void> {
+    signal?.throwIfAborted();
+    const { account, meter, model } = await this.#accountFor(described);
     const tellOuter = await outerWatcher()?.beforeInner();
     const limit = described.prompt.max_output_tokens;
     const unreserved = { account, meter, parent, step, model, limit, receivedBytes: 0, inner: [], tellOuter };

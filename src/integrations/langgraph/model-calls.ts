@@ -77,13 +77,28 @@ export function describeCall(
 /** Embedding models do not name their provider, but their classes do, as in OpenAIEmbeddings. */
 export function describeEmbedding(model: object, texts: readonly string[]): Description {
   const kind = model.constructor.name;
+  return describeTexts(texts, {
+    provider: /^(azure|google)/i.exec(kind)?.[0].toLowerCase() ?? kind.replace(/Embeddings$/, '').toLowerCase(),
+    name: firstText(valueAt(model, 'model'), valueAt(model, 'modelName')) ?? kind,
+    url: firstText(valueAt(model, 'clientConfig', 'baseURL'), valueAt(model, 'baseUrl')),
+  });
+}
+
+/** The model and usage of a provider's response. undefined: it has no embeddings in OpenAI's format. */
+export function embeddingIn(response: unknown): { described: Description; usage: ReportedUsage } | undefined {
+  const name = firstText(valueAt(response, 'model'));
+  const counts = ['prompt_tokens', 'promptTokens', 'total_tokens'].map((field) => valueAt(response, 'usage', field));
+  if (name === undefined || valueAt(response, 'data', '0', 'embedding') === undefined) return undefined;
+  return {
+    described: describeTexts([], { provider: 'unknown', name }),
+    usage: { input: counts.map(count).find(Boolean), output: 0, received_bytes: 0 },
+  };
+}
+
+function describeTexts(texts: readonly string[], model: Description['model']): Description {
   const text = texts.join('\n');
   return {
-    model: {
-      provider: /^(azure|google)/i.exec(kind)?.[0].toLowerCase() ?? kind.replace(/Embeddings$/, '').toLowerCase(),
-      name: firstText(valueAt(model, 'model'), valueAt(model, 'modelName')) ?? kind,
-      url: firstText(valueAt(model, 'clientConfig', 'baseURL'), valueAt(model, 'baseUrl')),
-    },
+    model,
     prompt: {
       sample: text.slice(0, SAMPLE_CHARACTERS),
       bytes: Buffer.byteLength(text),

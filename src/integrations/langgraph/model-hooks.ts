@@ -10,9 +10,11 @@ import * as managers from '@langchain/core/callbacks/manager';
 import * as chatModels from '@langchain/core/language_models/chat_models';
 import * as textModels from '@langchain/core/language_models/llms';
 import type { LLMResult } from '@langchain/core/outputs';
+import { ensureConfig, type RunnableConfig } from '@langchain/core/runnables';
 import * as callers from '@langchain/core/utils/async_caller';
 import type { ReportedUsage } from '../ai/remote-contract.js';
-import { separatingCallIds } from './call-ids.js';
+import { separatingCallIds, separatingStreamedIds } from './call-ids.js';
+import { reportingEvents } from './model-events.js';
 
 export const METER_NAME = 'MusterModelMeter';
 
@@ -20,6 +22,8 @@ export const METER_NAME = 'MusterModelMeter';
 interface Caller {
   /** Throws if the call must not be sent. */
   findMeter(): BaseCallbackHandler | undefined;
+  /** Sends a request that belongs to no call that has begun here. `sender` is its AsyncCaller. */
+  sendOther(sender: object, send: () => Promise<unknown>): Promise<unknown>;
 }
 
 /** Follows one call. */
@@ -118,6 +122,27 @@ const meteredStream =
       return generator;
     };
 
+const handlersOf = (given: unknown): BaseCallbackHandler[] =>
+  Array.isArray(given) ? given : (Object(given).handlers ?? []);
+
+/** The config of a node names its handler's meter, even if a shared queue makes the call in another's context. */
+const meterIn = (...callbacks: unknown[]): BaseCallbackHandler | undefined =>
+  callbacks.flatMap(handlersOf).find((each) => Object(each).name === METER_NAME);
+
+/** For BaseChatModel.streamEvents(). In the versions 1 and 2, it reports the events of stream(). */
+const meteredEvents =
+  (findCaller: FindCaller) =>
+  (method: Method): Method =>
+    function (input, options, ...rest) {
+      const caller = findCaller();
+      if (caller === undefined || ['v1', 'v2'].includes(Object(options).version))
+        return method.call(this, input, options, ...rest);
+      const { callbacks, metadata } = ensureConfig(options as RunnableConfig);
+      const findMeter = () => meterIn(callbacks) ?? caller.findMeter();
+      const model = reportingEvents(this as chatModels.BaseChatModel, metadata, findMeter);
+      return asOneCall(() => method.call(model, input, options, ...rest));
+    };
+
 /** For CallbackManager.configure(), whose second argument is the callbacks that only this run has. */
 const addingMeter = (method: Method): Method =>
   function (inherited, own, ...rest) {
@@ -125,10 +150,7 @@ const addingMeter = (method: Method): Method =>
     const caller = call?.caller;
     if (call === undefined || caller === undefined) return method.call(this, inherited, own, ...rest);
     call.caller = undefined;
-    const handlersOf = (given: unknown): unknown[] => (Array.isArray(given) ? given : (Object(given).handlers ?? []));
-    // The config of a node names its handler's meter, even if a shared queue makes the call in another's context.
-    const isMetered = [...handlersOf(inherited), ...handlersOf(own)].some((each) => Object(each).name === METER_NAME);
-    const added = isMetered ? undefined : caller.findMeter();
+    const added = meterIn(inherited, own) ? undefined : caller.findMeter();
     return method.call(this, inherited, added === undefined ? own : [...handlersOf(own), added], ...rest);
   };
 
@@ -142,10 +164,14 @@ const throwingRefusal = (method: Method): Method =>
 
 /** For a method of AsyncCaller whose argument at `index` sends the request. */
 const reportingRetries =
-  (index: number) =>
+  (index: number, findCaller: FindCaller) =>
   (method: Method): Method =>
-    async function (...args) {
-      const watcher = currentCall.getStore()?.watcher;
+    async function sendRequest(...args): Promise<unknown> {
+      const call = currentCall.getStore();
+      const caller = call === undefined ? findCaller() : undefined;
+      if (caller !== undefined)
+        return asOneCall(() => caller.sendOther(this as object, () => sendRequest.apply(this, args)));
+      const watcher = call?.watcher;
       if (watcher === undefined) return method.apply(this, args);
       const request = args[index] as Request;
       let failure: { readonly error: unknown } | undefined;
@@ -164,7 +190,7 @@ const reportingRetries =
         });
       };
       // One method of AsyncCaller may call the other.
-      const result = await currentCall.run(undefined, () => method.apply(this, args.with(index, tryOnce)));
+      const result = await currentCall.run({ outer: undefined }, () => method.apply(this, args.with(index, tryOnce)));
       if (refusal !== undefined) throw refusal.error;
       watcher.onResponse();
       return result;
@@ -188,13 +214,15 @@ type Build = readonly [typeof chatModels, typeof textModels, typeof managers, ty
 export async function hookModels(findCaller: FindCaller): Promise<void> {
   const hook = ([{ BaseChatModel }, { BaseLLM }, { CallbackManager }, { AsyncCaller }]: Build): void => {
     wrap(BaseChatModel.prototype, 'generate', (method) => separatingCallIds(meteredGenerate(findCaller)(method)));
+    wrap(BaseChatModel.prototype, 'streamEvents', meteredEvents(findCaller));
     wrap(BaseLLM.prototype, 'generate', meteredGenerate(findCaller));
-    for (const { prototype } of [BaseChatModel, BaseLLM]) wrap(prototype, '_streamIterator', meteredStream(findCaller));
+    wrap(BaseChatModel.prototype, '_streamIterator', (method) => meteredStream(findCaller)(separatingStreamedIds(method)));
+    wrap(BaseLLM.prototype, '_streamIterator', meteredStream(findCaller));
     wrap(CallbackManager, 'configure', addingMeter);
     wrap(CallbackManager.prototype, 'handleChatModelStart', throwingRefusal);
     wrap(CallbackManager.prototype, 'handleLLMStart', throwingRefusal);
-    wrap(AsyncCaller.prototype, 'call', reportingRetries(0));
-    wrap(AsyncCaller.prototype, 'callWithOptions', reportingRetries(1));
+    wrap(AsyncCaller.prototype, 'call', reportingRetries(0, findCaller));
+    wrap(AsyncCaller.prototype, 'callWithOptions', reportingRetries(1, findCaller));
   };
   hook([chatModels, textModels, managers, callers]);
   const paths = ['language_models/chat_models', 'language_models/llms', 'callbacks/manager', 'utils/async_caller'];

@@ -96,6 +96,8 @@ class Attempt:
         """Like `aborted`, for threads. It is set even while the event loop is blocked."""
         self.is_replaying = False
         """Whether the code of a workflow is repeating what an earlier attempt has logged."""
+        self.reservations: set[str] = set()
+        """The keys of those that the handler has opened itself."""
         self.has_returned = False
         """Whether the handler has ended before its attempt. Code that it has left running cannot affect the task."""
         self.has_ended = False

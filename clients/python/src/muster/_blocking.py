@@ -100,7 +100,7 @@ class LoopThread:
 
     def __init__(self, name: str) -> None:
         self.loop = asyncio.new_event_loop()
-        self._thread = threading.Thread(target=self.loop.run_forever, name=name, daemon=True)
+        self._thread = threading.Thread(target=self.loop.run_forever, name=name, daemon=True, context=contextvars.Context())
         self._thread.start()
 
     def close(self) -> None:
@@ -146,7 +146,7 @@ async def in_thread[R](function: Callable[[], R], jobs: Jobs | None = None) -> R
 
     (jobs or _jobs).put(job)
     if jobs is None and not _idle_threads.acquire(blocking=False):
-        threading.Thread(target=_work, name="muster-handler", daemon=True).start()
+        threading.Thread(target=_work, name="muster-handler", daemon=True, context=contextvars.Context()).start()
     finished = asyncio.wrap_future(outcome)
     try:
         return await asyncio.shield(finished)

@@ -106,16 +106,19 @@ class Reservation:
         self._attempt = attempt
         self._key = key
         self._is_settled = False
+        attempt.reservations.add(key)
 
     async def settle(self, /, *, model: str | None = None, **used: float) -> dict[str, float]:
         """Replaces the reservation with the actual usage, and returns the remaining budget."""
         body = present(key=self._key, used=used, model=model)
         answer = await self._attempt.call("settle", body, even_if_ended=True)
         self._is_settled = True
+        self._attempt.reservations.discard(self._key)
         return dict(answer["left"])
 
     async def _release(self) -> None:
         attempt = self._attempt
+        attempt.reservations.discard(self._key)
         if self._is_settled:
             return
         if not attempt.aborted.done():

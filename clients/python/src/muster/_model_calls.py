@@ -117,6 +117,8 @@ class Usage:
     cache_read_audio: int | None = None
     output_audio: int | None = None
     web_searches: int | None = None
+    usd: float | None = None
+    """The cost of a call that has other rates, such as those of images or audio."""
     model: str | None = None
     """The model that the response names."""
     tier: str | None = None
@@ -211,6 +213,22 @@ class ModelCall:
             raise
         self._grant = grant
         return self._limit
+
+    async def is_limited(self) -> bool:
+        """Whether a budget of the tree or tenant limits model calls. The prompt must have no limit of its own."""
+        try:
+            await self.begin()
+        except MusterError as error:
+            if error.code != "PRICE_UNKNOWN":
+                raise
+            return True
+        await self.end(None)
+        return "max_output_tokens" in self._grant
+
+    async def record(self, usage: Usage) -> None:
+        """Charges an answer without begin()."""
+        self._call["key"] = uuid.uuid4().hex
+        await self._end(usage, None)
 
     async def _suspend(self) -> None:
         """Returns only if the budget was raised in the meantime."""
@@ -385,7 +403,8 @@ def _valid(usage: Mapping[str, Any]) -> dict[str, Any]:
     """Compatible servers report all kinds of values, and the API would refuse the whole charge."""
     labels = {name: usage[name][:200] for name in _LABELS if isinstance(usage[name], str)}
     counts = {name: n for name, n in usage.items() if name not in _LABELS and type(n) in (int, float)}
-    return {**labels, **{name: round(n) for name, n in counts.items() if 0 <= n < 999_999_999}}
+    rounded = {name: round(n) for name, n in counts.items() if 0 <= n < 999_999_999}
+    return {**labels, **rounded, **present(usd=usage["usd"])}
 
 
 def _causes(error: BaseException) -> list[BaseException]:

@@ -77,6 +77,11 @@ def _media_type_of(item: object) -> str | None:
     return type(item).__name__.removesuffix("Url").lower() if isinstance(item, FileUrl) else None
 
 
+def google_tier(name: str | None) -> str | None:
+    """For a setting or traffic type of Google Cloud, such as 'priority_only' or 'ON_DEMAND_FLEX'."""
+    return name and next((tier for tier in ("flex", "priority") if tier in name.lower()), "standard")
+
+
 def prompt_of(
     messages: Sequence[ModelMessage], settings: Mapping[str, Any], parameters: ModelRequestParameters
 ) -> Prompt:
@@ -93,7 +98,9 @@ def prompt_of(
         provider_tools=[tool.kind for tool in parameters.native_tools],
         has_stored_context=any(name.endswith(_STORED_CONTEXT) for name in chosen),
         writes_cache=any("cache" in name for name in chosen) or any(isinstance(item, CachePoint) for item in items),
-        tier=settings.get("openai_service_tier") or settings.get("service_tier"),
+        tier=settings.get("openai_service_tier")
+        or google_tier(settings.get("google_cloud_service_tier"))
+        or settings.get("service_tier"),
         speed=settings.get("anthropic_speed"),
         region=extra.get("inference_geo"),
         max_output_tokens=settings.get("max_tokens"),

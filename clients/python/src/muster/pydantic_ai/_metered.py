@@ -12,6 +12,7 @@ from pydantic_ai import RunContext
 from pydantic_ai.exceptions import ModelAPIError, ModelHTTPError
 from pydantic_ai.messages import ModelMessage, ModelResponse, NativeToolCallPart, ThinkingPart
 from pydantic_ai.models import Model, ModelRequestContext, ModelRequestParameters, StreamedResponse
+from pydantic_ai.models._batch_model import BatchedModel
 from pydantic_ai.models.fallback import FallbackModel
 from pydantic_ai.models.wrapper import WrapperModel
 from pydantic_ai.settings import ModelSettings
@@ -23,8 +24,9 @@ from .._json import present
 from .._model_calls import Charge, ModelCall, Prices, Usage, node_name
 from .._pools import is_pooled
 from .._step_code import running_step
+from .._subclasses import charged
 from ..errors import MusterError, RateLimited
-from ._messages import prompt_of, written_in
+from ._messages import google_tier, prompt_of, written_in
 
 
 @dataclass(frozen=True)
@@ -40,17 +42,20 @@ class Try:
 tries: ContextVar[list[Try] | None] = ContextVar("muster.pydantic_ai.tries", default=None)
 """Set in the step of a model call."""
 
+stated_prices: ContextVar[Prices | None] = ContextVar("muster.pydantic_ai.stated_prices", default=None)
+"""Those of the enclosing run of a durable agent."""
+
 
 def metered(model: Model, attempt: Attempt, prices: Prices | None, *, has_fallback: bool = False) -> Model:
     """The models of a FallbackModel have their own prices, so each is wrapped, in a copy."""
     inner = model
     while isinstance(inner, WrapperModel):
-        # A delegate may have been given the model of its caller.
-        if isinstance(inner, _Metered | _Replaced):
+        # A delegate may have been given the model of its caller. _models.py charges a batch.
+        if isinstance(inner, Metered | _Replaced | BatchedModel):
             return model
         inner = inner.wrapped
     if not isinstance(inner, FallbackModel):
-        return _Metered(model, attempt, prices, has_fallback)
+        return Metered(model, attempt, prices, has_fallback)
     changed = copy.copy(model)
     if isinstance(changed, FallbackModel):
         last = changed.models[-1]
@@ -87,7 +92,7 @@ class _Replaced(WrapperModel):
             yield stream
 
 
-class _Metered(WrapperModel):
+class Metered(WrapperModel):
     def __init__(self, model: Model, attempt: Attempt, prices: Prices | None, has_fallback: bool) -> None:
         super().__init__(model)
         self._has_fallback = has_fallback
@@ -104,7 +109,8 @@ class _Metered(WrapperModel):
         while True:
             settings = await self._begin(call, model_settings)
             try:
-                response = await self.wrapped.request(messages, settings, model_request_parameters)
+                with charged():
+                    response = await self.wrapped.request(messages, settings, model_request_parameters)
             except BaseException as error:
                 if not await self._fail(call, error, None):
                     raise
@@ -126,8 +132,9 @@ class _Metered(WrapperModel):
             settings = await self._begin(call, model_settings)
             try:
                 async with AsyncExitStack() as stack:
-                    opening = self.wrapped.request_stream(messages, settings, model_request_parameters, run_context)
-                    stream = await stack.enter_async_context(opening)
+                    with charged():
+                        opening = self.wrapped.request_stream(messages, settings, model_request_parameters, run_context)
+                        stream = await stack.enter_async_context(opening)
                     yield stream
             except BaseException as error:
                 if not await self._fail(call, error, stream.get() if stream else None) or stream is not None:
@@ -142,7 +149,8 @@ class _Metered(WrapperModel):
         )
         await self._begin(call, None)
         try:
-            response = await self.wrapped.compact_messages(request_context, instructions=instructions)
+            with charged():
+                response = await self.wrapped.compact_messages(request_context, instructions=instructions)
         except BaseException as error:
             await self._fail(call, error, None)
             raise
@@ -184,7 +192,7 @@ class _Metered(WrapperModel):
             call.receive(written_in(response))
             is_cut_off = response.finish_reason == "length"
             try:
-                await on_loop_of(self._attempt, call.end(_usage_of(response), is_cut_off=is_cut_off))
+                await on_loop_of(self._attempt, call.end(usage_of(response), is_cut_off=is_cut_off))
             except MusterError as error:
                 if not (may_fall_back and call.has_full_context):
                     raise
@@ -198,7 +206,7 @@ class _Metered(WrapperModel):
             call.receive(written_in(partial))
             call.has_reasoned = any(isinstance(part, ThinkingPart) for part in partial.parts)
         # Some providers report the first token of the output when a stream begins, and the rest only at its end.
-        usage = _usage_of(partial) if partial and has_output else None
+        usage = usage_of(partial) if partial and has_output else None
         if usage and partial and partial.finish_reason is None:
             usage = replace(usage, output=None)
         if await on_loop_of(self._attempt, call.fail(error, usage)):
@@ -218,8 +226,8 @@ async def on_loop_of[T](attempt: Attempt, work: Coroutine[Any, Any, T]) -> T:
     return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(work, attempt.loop))
 
 
-def _usage_of(response: ModelResponse) -> Usage:
-    usage = response.usage
+def usage_of(response: ModelResponse) -> Usage:
+    usage, details = response.usage, response.provider_details or {}
     searches = sum(isinstance(part, NativeToolCallPart) and part.tool_name == "web_search" for part in response.parts)
     return Usage(
         input=usage.input_tokens or None,
@@ -233,6 +241,6 @@ def _usage_of(response: ModelResponse) -> Usage:
         output_audio=usage.output_audio_tokens,
         web_searches=getattr(usage, "web_searches", None) or searches,
         model=response.model_name,
-        tier=(response.provider_details or {}).get("service_tier"),
-        region=(response.provider_details or {}).get("inference_geo"),
+        tier=details.get("service_tier") or google_tier(details.get("traffic_type")),
+        region=details.get("inference_geo"),
     )

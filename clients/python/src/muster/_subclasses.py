@@ -1,0 +1,65 @@
+"""Wraps a method in every implementation of a framework's model class, whose base has no code that all calls pass.
+
+Invariant: of the wrapped methods that one call passes, only the outermost charges it.
+"""
+
+import inspect
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import Any
+
+from ._attempt import Attempt, current_attempt, paying_attempt
+from ._pools import metering
+
+type Method = Callable[..., Any]
+
+_is_charged: ContextVar[bool] = ContextVar("muster.is_charged", default=False)
+metering.append(_is_charged)
+
+
+def payer() -> Attempt | None:
+    """None if an enclosing method charges this call, or if it is not metered. Raises as paying_attempt() does."""
+    attempt = None if _is_charged.get() else paying_attempt(current_attempt.get())
+    return None if attempt is None or attempt.is_checked else attempt
+
+
+@contextmanager
+def charged() -> Iterator[None]:
+    """For the code that sends a call which the caller charges."""
+    token = _is_charged.set(True)
+    try:
+        yield
+    finally:
+        _is_charged.reset(token)
+
+
+def wrap_subclasses(
+    base: Any, wrappers: Mapping[str, Callable[[Method], Method]], *, but: tuple[type, ...] = ()
+) -> None:
+    """Also wraps the subclasses that are defined later. Those of `but` only pass their calls on."""
+
+    def wrap(kind: type) -> None:
+        for name, wrapper in wrappers.items():
+            owner = next((each for each in kind.__mro__ if name in vars(each)), base)
+            is_own = owner is kind or base not in owner.__mro__
+            if is_own and not issubclass(kind, but) and inspect.isfunction(method := vars(owner)[name]):
+                setattr(kind, name, wrapper(method))
+
+    earlier = vars(base).get("__init_subclass__")
+
+    def init_subclass(kind: type, /, **options: Any) -> None:
+        if earlier is None:
+            super(base, kind).__init_subclass__(**options)  # type: ignore[arg-type]
+        else:
+            earlier.__func__(kind, **options)
+        wrap(kind)
+
+    base.__init_subclass__ = classmethod(init_subclass)
+    for kind in _descendants(base):
+        wrap(kind)
+
+
+def _descendants(base: type) -> set[type]:
+    children: list[type] = base.__subclasses__()
+    return {each for child in children for each in (child, *_descendants(child))}

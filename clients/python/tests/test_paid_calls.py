@@ -1,0 +1,377 @@
+"""Every public method of a model class is charged, is refused, or makes no request. A new one fails until it is listed."""
+
+import asyncio
+import inspect
+import threading
+from collections.abc import AsyncIterator, Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import asynccontextmanager
+from contextvars import Context as Variables
+from datetime import timedelta
+from typing import Any
+
+import pydantic
+import pydantic_ai as ai
+import pytest
+from langchain_core.embeddings import DeterministicFakeEmbedding, Embeddings
+from langchain_core.language_models import LLM, BaseChatModel, BaseLLM
+from langchain_core.messages import AIMessage, AIMessageChunk, HumanMessage
+from langchain_core.outputs import ChatGeneration, ChatGenerationChunk, ChatResult
+from langchain_core.prompt_values import StringPromptValue
+from pydantic_ai import direct
+from pydantic_ai.capabilities import BatchModelRequests
+from pydantic_ai.embeddings import TestEmbeddingModel
+from pydantic_ai.images import TestImageGenerationModel
+from pydantic_ai.messages import BinaryContent, ModelRequest, ModelResponse, TextPart
+from pydantic_ai.models import Model, ModelRequestContext, ModelRequestParameters
+from pydantic_ai.models.batch import BatchRequest
+from pydantic_ai.models.function import FunctionModel
+from pydantic_ai.realtime import RealtimeModel
+from pydantic_ai.transcription import TestTranscriptionModel, TranscriptionResult
+from pydantic_ai.usage import RequestUsage
+
+from muster import Agent, Context, Retry, TaskFailed
+from muster.langgraph import MeteredEmbeddings
+from muster.pydantic_ai import MusterDurability
+from muster.testing import World
+
+USED: Any = {"input_tokens": 500, "output_tokens": 100, "total_tokens": 600}
+requests: list[None] = []
+
+
+def sent[T](answer: T) -> T:
+    requests.append(None)
+    return answer
+
+
+class Chat(BaseChatModel):
+    _llm_type = "chat"
+
+    def _generate(self, *args: Any, **options: Any) -> ChatResult:
+        return sent(ChatResult(generations=[ChatGeneration(message=AIMessage("Yes", usage_metadata=USED))]))
+
+    def _stream(self, *args: Any, **options: Any) -> Iterator[ChatGenerationChunk]:
+        yield sent(ChatGenerationChunk(message=AIMessageChunk("Yes", usage_metadata=USED)))
+
+
+class Text(LLM):
+    _llm_type = "text"
+
+    def _call(self, *args: Any, **options: Any) -> str:
+        return sent("Yes")
+
+
+class Vectors(Embeddings):
+    model = "vectors"
+
+    def embed_documents(self, texts: list[str]) -> list[list[float]]:
+        return sent([[1.0] for _ in texts])
+
+    def embed_query(self, text: str) -> list[float]:
+        return self.embed_documents([text])[0]
+
+
+def answer(*_: Any, **details: Any) -> ModelResponse:
+    usage = RequestUsage(input_tokens=500, output_tokens=100)
+    return sent(ModelResponse([TextPart("Yes")], usage=usage, provider_details=details))
+
+
+async def stream(*_: Any) -> AsyncIterator[str]:
+    yield sent("Yes")
+
+
+class Scripted(FunctionModel):
+    async def compact_messages(self, request_context: Any, *, instructions: str | None = None) -> ModelResponse:
+        return answer()
+
+
+class Embedding(TestEmbeddingModel):
+    async def embed(self, *args: Any, **options: Any) -> Any:
+        return sent(await super().embed(*args, **options))
+
+
+class Drawing(TestImageGenerationModel):
+    async def generate(self, *args: Any, **options: Any) -> Any:
+        return sent(await super().generate(*args, **options))
+
+
+class Hearing(TestTranscriptionModel):
+    async def transcribe(self, *args: Any, **options: Any) -> TranscriptionResult:
+        usage = RequestUsage(audio_seconds=600)
+        return sent(TranscriptionResult("Yes", model_name=self.model_name, provider_name="openai", usage=usage))
+
+
+class Talking(RealtimeModel):
+    model_name = system = "talking"
+
+    @asynccontextmanager
+    async def connect(self, *args: Any, **options: Any) -> AsyncIterator[Any]:
+        yield sent(None)
+
+    connect_webrtc = connect
+
+    async def create_client_secret(self, *args: Any, **options: Any) -> Any:
+        return sent(None)
+
+    answer_webrtc_offer = create_client_secret
+
+
+async def finish(result: Any) -> None:
+    """Awaits, enters or reads whatever a method has returned."""
+    if inspect.isawaitable(result):
+        await finish(await result)
+    elif hasattr(result, "__aenter__"):
+        async with result as entered:
+            await (entered.get_output() if hasattr(entered, "get_output") else read(entered))
+    else:
+        await read(result)
+
+
+async def read(result: Any) -> None:
+    if hasattr(result, "__aiter__"):
+        async for _ in result:
+            pass
+
+
+def finish_sync(result: Any) -> Any:
+    if hasattr(result, "__enter__"):
+        with result as entered:
+            return entered.get_output() if hasattr(entered, "get_output") else list(entered)
+    return list(result) if isinstance(result, Iterator) else result
+
+
+async def one_prompt() -> AsyncIterator[str]:
+    yield "Hi"
+
+
+async def raw_batch(model: Model) -> None:
+    await model.batch_create([await model.batch_encode(BATCH[0])])
+
+
+type Calls = dict[str, Callable[[Any], Any]]
+
+
+def called(names: str, *args: Any, **options: Any) -> Calls:
+    return {name: lambda model, name=name: getattr(model, name)(*args, **options) for name in names.split()}  # type: ignore[misc]
+
+
+MESSAGES: Any = [ModelRequest.user_text_prompt("Hi")]
+REQUEST = (MESSAGES, None, ModelRequestParameters())
+BATCH = [BatchRequest(custom_id="a", messages=MESSAGES)]
+AUDIO = BinaryContent(b"sound", media_type="audio/wav")
+SOON = timedelta(milliseconds=1)
+scripted = Scripted(answer, stream_function=stream)
+
+RUNNABLE: Calls = {
+    **called("invoke ainvoke stream astream astream_events astream_log", "Hi"),
+    **called("batch abatch batch_as_completed abatch_as_completed", ["Hi"]),
+    **called("generate_prompt agenerate_prompt", [StringPromptValue(text="Hi")]),
+    "transform": lambda model: model.transform(iter(["Hi"])),
+    "atransform": lambda model: model.atransform(one_prompt()),
+}
+# These return a runnable that calls the methods above, or describe the model.
+UNPAID_RUNNABLE = """as_tool asdict assign bind bind_tools config_schema configurable_alternatives configurable_fields
+    get_config_jsonschema get_graph get_input_jsonschema get_input_schema get_lc_namespace get_name get_num_tokens
+    get_num_tokens_from_messages get_output_jsonschema get_output_schema get_prompts get_token_ids is_lc_serializable
+    lc_id map pick pipe save set_verbose to_json to_json_not_implemented with_alisteners with_config with_fallbacks
+    with_listeners with_retry with_structured_output with_types """ + " ".join(dir(pydantic.BaseModel))
+
+
+async def chat_events(model: BaseChatModel) -> None:
+    await (await model.astream_events("Hi", version="v3"))
+
+
+CLASSES: list[tuple[Any, Any, Calls, str]] = [
+    (
+        BaseChatModel,
+        Chat(),
+        {
+            **RUNNABLE,
+            **called("generate agenerate", [[HumanMessage("Hi")]]),
+            "stream_events": lambda model: model.stream_events("Hi", version="v3").output,
+            "astream_events v3": chat_events,
+        },
+        UNPAID_RUNNABLE,
+    ),
+    # LangChain implements stream_events() only for chat models.
+    (BaseLLM, Text(), {**RUNNABLE, **called("generate agenerate", ["Hi"])}, f"{UNPAID_RUNNABLE} stream_events"),
+    (
+        Embeddings,
+        Vectors(),
+        {**called("embed_query aembed_query", "Hi"), **called("embed_documents aembed_documents", ["Hi"])},
+        "",
+    ),
+    (
+        ai.Agent,
+        ai.Agent(scripted),
+        called("run run_sync run_stream run_stream_sync run_stream_events iter", "Hi"),
+        # Those of the first line call run() or iter(), or a RealtimeModel.
+        """compact_history realtime set_mcp_sampling_model to_cli to_cli_sync to_web
+        from_file from_spec instructions instrument_all is_call_tools_node is_end_node is_model_request_node
+        is_user_prompt_node on_event output_json_schema output_validator override parallel_tool_call_execution_mode
+        render_description state system_prompt system_prompt_parts tool tool_plain toolset using_sleep
+        using_thread_executor""",
+    ),
+    (
+        Model,
+        scripted,
+        {
+            **called("request request_stream", *REQUEST),
+            "compact_messages": lambda model: model.compact_messages(
+                ModelRequestContext(
+                    model=model, messages=MESSAGES, model_settings=None, model_request_parameters=REQUEST[2]
+                )
+            ),
+        },
+        # A batch is refused below.
+        """batch_encode batch_create accepts_server_state accepts_stateless_artifacts batch_cancel batch_decode
+        batch_request_size batch_results batch_status cancel_suspended_response continuation_delay count_tokens
+        customize_request_parameters prepare_messages prepare_request profile resolve_cache_retention
+        resolve_prompt_cache_retention supported_native_tools unsupported_native_tool_settings""",
+    ),
+    (
+        direct,
+        direct,
+        {
+            **called("model_request model_request_sync", scripted, MESSAGES),
+            **called("model_request_stream model_request_stream_sync", scripted, MESSAGES),
+            **called("model_request_batch", scripted, BATCH, poll_interval=SOON),
+        },
+        "",
+    ),
+    (
+        ai.Embedder,
+        ai.Embedder(Embedding()),
+        {
+            **called("embed embed_sync", "Hi", input_type="query"),
+            **called("embed_query embed_query_sync embed_documents embed_documents_sync", "Hi"),
+        },
+        "count_tokens count_tokens_sync instrument_all max_input_tokens max_input_tokens_sync override",
+    ),
+    (
+        ai.EmbeddingModel,
+        Embedding(),
+        called("embed", "Hi", input_type="query"),
+        "count_tokens max_input_tokens prepare_embed",
+    ),
+    (ai.ImageGenerator, ai.ImageGenerator(Drawing()), called("generate generate_sync", "Hi"), "instrument_all override"),
+    (ai.ImageGenerationModel, Drawing(), called("generate", "Hi"), "prepare_generate"),
+    (ai.Transcriber, ai.Transcriber(Hearing()), called("transcribe transcribe_sync", AUDIO), "instrument_all override"),
+    (ai.TranscriptionModel, Hearing(), called("transcribe", AUDIO), "prepare_transcribe profile"),
+]
+REALTIME = called("connect connect_webrtc create_client_secret answer_webrtc_offer")
+UNPAID_REALTIME = "hang_up profile supported_native_tools unsupported_native_tool_settings"
+
+agent = Agent("payer")
+codes: list[Callable[[Context], Any]] = []
+
+
+@agent.capability
+async def pay(context: Context) -> None:
+    await finish(codes[-1](context))
+
+
+@pytest.fixture
+def run(muster_world: World) -> Callable[..., Any]:
+    """Returns the number of requests, and the cost or the error."""
+    muster_world.start(agent)
+
+    def submit(code: Callable[[Context], Any], **options: Any) -> Any:
+        codes.append(code)
+        requests.clear()
+        task = muster_world.client.submit("pay", retry=Retry(max_attempts=1), **options)
+        try:
+            muster_world.client.result(task, timeout=20)
+        except TaskFailed as error:
+            return len(requests), str(error)
+        return len(requests), muster_world.client.task(task).get("cost")
+
+    return submit
+
+
+def in_thread(call: Callable[[Any], Any], model: Any) -> Callable[[Context], Any]:
+    return lambda _: asyncio.to_thread(lambda: finish_sync(call(model)))
+
+
+def unlisted(kind: Any, calls: Calls, unpaid: str) -> set[str]:
+    names = getattr(kind, "__all__", dir(kind))
+    return {name for name in names if name[0] != "_" and inspect.isroutine(getattr(kind, name))} - {
+        *calls,
+        *unpaid.split(),
+    }
+
+
+@pytest.mark.parametrize(("kind", "model", "calls", "unpaid"), CLASSES, ids=[each[0].__name__ for each in CLASSES])
+def test_every_method_is_charged(run: Any, kind: Any, model: Any, calls: Calls, unpaid: str) -> None:
+    assert unlisted(kind, calls, unpaid) == set()
+    for name, call in calls.items():
+        count, cost = run(in_thread(call, model), budget={"tokens": 100_000})
+        assert count == 1 and isinstance(cost, dict) and 0 < cost["tokens"] <= 600, (name, cost)
+        count, error = run(in_thread(call, model), budget={"tokens": 1})
+        assert count == 0 and "budget" in error, name
+
+
+def test_a_call_without_usage_needs_a_reservation_under_a_budget(run: Any, muster_world: World) -> None:
+    assert unlisted(RealtimeModel, REALTIME, UNPAID_REALTIME) == set()
+    muster_world.client.tenants.set("capped", budget={"usd": 5, "per": "day"})
+    muster_world.client.tenants.set("free")
+    for call, model in [(raw_batch, scripted), *((each, Talking()) for each in REALTIME.values())]:
+
+        def plain(_: Context, call: Any = call, model: Any = model) -> Any:
+            return call(model)
+
+        async def reserved(context: Context) -> None:
+            async with context.reserve(usd=1) as reservation:
+                await finish(plain(context))
+                await reservation.settle(usd=0.5)
+
+        for limited in ({"budget": {"tokens": 100_000}}, {"tenant": "capped"}):
+            count, error = run(plain, **limited)
+            assert count == 0 and "context.reserve(" in error
+        assert run(reserved, budget={"usd": 5}) == (1, {"usd": 0.5})
+        for unlimited in ({}, {"tenant": "free"}, {"budget": {"emails": 3}}):
+            assert run(plain, **unlimited) == (1, None)
+
+
+@pytest.mark.parametrize("is_durable", [False, True])
+def test_a_batched_run_is_charged_the_rates_of_batches(run: Any, is_durable: bool) -> None:
+    batching = BatchModelRequests(max_wait=SOON, poll_interval=SOON)
+    capabilities: Any = [batching, MusterDurability()] if is_durable else [batching]
+    batched = ai.Agent(Scripted(answer, model_name="gpt-5"), name="batched", capabilities=capabilities)
+    usd = (500 * 1.25 + 100 * 10) / 2e6
+    assert run(lambda _: batched.run("Hi"), budget={"usd": 1}) == (1, {"tokens": 600, "usd": usd})
+    assert run(lambda _: batched.run("Hi"), budget={"tokens": 1})[0] == 0
+
+
+def test_a_transcription_is_charged_by_its_duration(run: Any) -> None:
+    assert run(lambda _: Hearing("whisper-1").transcribe(AUDIO), budget={"usd": 1})[1]["usd"] == pytest.approx(0.06)
+
+
+def test_the_traffic_type_of_google_cloud_selects_the_tier(run: Any) -> None:
+    def usd(traffic_type: str) -> Any:
+        model = Scripted(lambda *_: answer(traffic_type=traffic_type), model_name="gemini-2.5-flash")
+        return run(lambda _: model.request(*REQUEST), budget={"usd": 1})[1]["usd"]
+
+    assert usd("ON_DEMAND_FLEX") < usd("ON_DEMAND") < usd("ON_DEMAND_PRIORITY")
+
+
+def test_an_embedding_is_charged_once_and_a_local_function_not_at_all(run: Any) -> None:
+    assert run(lambda _: MeteredEmbeddings(Vectors()).aembed_query("Hi")) == run(lambda _: Vectors().aembed_query("Hi"))
+    assert run(lambda _: DeterministicFakeEmbedding(size=1).aembed_query("Hi"), budget={"usd": 1}) == (0, None)
+
+
+@pytest.mark.parametrize("call", [Chat().invoke, ai.Agent(scripted).run_sync], ids=["langchain", "pydantic"])
+def test_a_thread_has_the_budget_of_its_handler(run: Any, call: Any) -> None:
+    def ask(**options: Any) -> None:
+        thread = threading.Thread(target=call, args=["Hi"], **options)
+        thread.start()
+        thread.join()
+
+    assert run(lambda _: ask(), budget={"tokens": 100_000}) == (1, {"tokens": 600})
+    assert run(lambda _: ask(context=Variables()), budget={"tokens": 1}) == (1, None)
+
+
+def test_a_thread_that_a_pool_starts_in_a_handler_serves_later_callers(run: Any) -> None:
+    with ThreadPoolExecutor(1) as pool:
+        run(lambda _: pool.submit(Chat().invoke, "Hi").result(), budget={"tokens": 100_000})
+        assert pool.submit(Chat().invoke, "Hi").result().text == "Yes"
