@@ -94,7 +94,7 @@ export interface ProcessPorts {
   /** Bytes in use, by store; undefined in memory. */
   readonly storageUse?: () => Promise<Record<string, number>>;
   /** Set in the private world of a check or rehearsal: by task, its Trial (engine/trial.ts). */
-  readonly trials?: ReadonlyMap<string, object>;
+  readonly trials?: ReadonlyMap<string, object | undefined>;
   close(): Promise<void>;
 }
 

@@ -10,16 +10,18 @@ from contextvars import Context as Variables
 from datetime import timedelta
 from typing import Any
 
+import httpx
 import pydantic
 import pydantic_ai as ai
 import pytest
-from langchain_core.embeddings import DeterministicFakeEmbedding, Embeddings
+from langchain_core.embeddings import Embeddings
 from langchain_core.language_models import LLM, BaseChatModel, BaseLLM
 from langchain_core.messages import AIMessage, AIMessageChunk, HumanMessage
 from langchain_core.outputs import ChatGeneration, ChatGenerationChunk, ChatResult
 from langchain_core.prompt_values import StringPromptValue
+from langgraph.store.base.embed import EmbeddingsLambda
 from pydantic_ai import direct
-from pydantic_ai.capabilities import BatchModelRequests
+from pydantic_ai.capabilities import BatchModelRequests, NativeCompaction
 from pydantic_ai.embeddings import TestEmbeddingModel
 from pydantic_ai.images import TestImageGenerationModel
 from pydantic_ai.messages import BinaryContent, ModelRequest, ModelResponse, TextPart
@@ -156,6 +158,7 @@ def called(names: str, *args: Any, **options: Any) -> Calls:
 
 
 MESSAGES: Any = [ModelRequest.user_text_prompt("Hi")]
+HISTORY: Any = [*MESSAGES, ModelResponse([TextPart("Yes")])] * 3
 REQUEST = (MESSAGES, None, ModelRequestParameters())
 BATCH = [BatchRequest(custom_id="a", messages=MESSAGES)]
 AUDIO = BinaryContent(b"sound", media_type="audio/wav")
@@ -204,9 +207,12 @@ CLASSES: list[tuple[Any, Any, Calls, str]] = [
     (
         ai.Agent,
         ai.Agent(scripted),
-        called("run run_sync run_stream run_stream_sync run_stream_events iter", "Hi"),
-        # Those of the first line call run() or iter(), or a RealtimeModel.
-        """compact_history realtime set_mcp_sampling_model to_cli to_cli_sync to_web
+        {
+            **called("run run_sync run_stream run_stream_sync run_stream_events iter", "Hi"),
+            **called("compact_history", HISTORY, capabilities=[NativeCompaction()]),
+        },
+        # Those of the first line pass their calls to iter(), a Model or a RealtimeModel.
+        """realtime set_mcp_sampling_model to_cli to_cli_sync to_web
         from_file from_spec instructions instrument_all is_call_tools_node is_end_node is_model_request_node
         is_user_prompt_node on_event output_json_schema output_validator override parallel_tool_call_execution_mode
         render_description state system_prompt system_prompt_parts tool tool_plain toolset using_sleep
@@ -313,8 +319,9 @@ def test_every_method_is_charged(run: Any, kind: Any, model: Any, calls: Calls, 
 
 def test_a_call_without_usage_needs_a_reservation_under_a_budget(run: Any, muster_world: World) -> None:
     assert unlisted(RealtimeModel, REALTIME, UNPAID_REALTIME) == set()
-    muster_world.client.tenants.set("capped", budget={"usd": 5, "per": "day"})
-    muster_world.client.tenants.set("free")
+    for tenant in ({"name": "capped", "budget": {"usd": 5}}, {"name": "free"}):
+        created = httpx.post(f"{muster_world.url}/api/v1/tenants", json=tenant, trust_env=False)
+        assert created.is_success, created.text
     for call, model in [(raw_batch, scripted), *((each, Talking()) for each in REALTIME.values())]:
 
         def plain(_: Context, call: Any = call, model: Any = model) -> Any:
@@ -349,7 +356,7 @@ def test_a_transcription_is_charged_by_its_duration(run: Any) -> None:
 
 def test_the_traffic_type_of_google_cloud_selects_the_tier(run: Any) -> None:
     def usd(traffic_type: str) -> Any:
-        model = Scripted(lambda *_: answer(traffic_type=traffic_type), model_name="gemini-2.5-flash")
+        model = Scripted(lambda *_: answer(traffic_type=traffic_type), model_name="gemini-2.5-flash-lite")
         return run(lambda _: model.request(*REQUEST), budget={"usd": 1})[1]["usd"]
 
     assert usd("ON_DEMAND_FLEX") < usd("ON_DEMAND") < usd("ON_DEMAND_PRIORITY")
@@ -357,7 +364,8 @@ def test_the_traffic_type_of_google_cloud_selects_the_tier(run: Any) -> None:
 
 def test_an_embedding_is_charged_once_and_a_local_function_not_at_all(run: Any) -> None:
     assert run(lambda _: MeteredEmbeddings(Vectors()).aembed_query("Hi")) == run(lambda _: Vectors().aembed_query("Hi"))
-    assert run(lambda _: DeterministicFakeEmbedding(size=1).aembed_query("Hi"), budget={"usd": 1}) == (0, None)
+    local = EmbeddingsLambda(lambda texts: [[1.0] for _ in texts])
+    assert run(lambda _: local.aembed_query("Hi"), budget={"usd": 1}) == (0, None)
 
 
 @pytest.mark.parametrize("call", [Chat().invoke, ai.Agent(scripted).run_sync], ids=["langchain", "pydantic"])

@@ -272,6 +272,8 @@ export function durableModel(steps: Steps, session: Session, models: Models, opt
       return all.length === 1 ? all[0]!.supportedUrls : urlsOfList();
     },
     doGenerate(request: ModelRequest) {
+      // Models for images, speech and video have this method too, so only a request reveals them.
+      if (!Array.isArray(request.prompt)) return Promise.reject(notLanguageModel());
       const pipe = session.pipes.current;
       return call(request, false, pipe).then(
         ({ answer }) => answer,
@@ -316,9 +318,13 @@ function checkModelOptions(options: ModelOptions): void {
 
 function checkModel(model: Model): void {
   if (['v3', 'v4'].includes(model?.specificationVersion) && typeof model.doGenerate === 'function') return;
-  throw InvalidInput(
+  throw notLanguageModel();
+}
+
+function notLanguageModel(): Error {
+  return InvalidInput(
     'The model',
-    "it is not a language model for version 6 or 7 of the AI SDK. Pass a model object, such as openai('gpt-5') or gateway('openai/gpt-5')",
+    "it is not a language model for version 6 or 7 of the AI SDK. Pass a model object, such as openai('gpt-5') or gateway('openai/gpt-5'). Call a model of another kind in a step, under context.reserve()",
   );
 }
 

@@ -32,7 +32,7 @@ export function codeOf(startAgent: StartAgent, offers: readonly Offer[], { needs
     start: (sandbox, concurrency) =>
       startAgent(
         sandbox.client,
-        [...workflows.values()].map((offer) => inSandbox(offer, sandbox)),
+        [...workflows.values().map((offer) => inSandbox(offer, sandbox)), ...sandbox.offers],
         concurrency,
       ),
   };

@@ -1,5 +1,6 @@
 // The options and reports of a check and of a rehearsal. The reports are what `--json` prints.
 
+import type { Context } from '../../core/adapter/index.js';
 import type { StepKind } from '../../core/adapter/history.js';
 import type { Amounts } from '../../core/policies/budgets/contract.js';
 
@@ -234,9 +235,13 @@ export interface RehearsalReport extends RehearsalSummary {
   readonly duration_ms: number;
 }
 
-/** Rates one execution. It is called for the recorded one and for each rehearsed one that returned. */
+/**
+ * Rates one execution. It is called for the recorded one and for each rehearsed one that returned. It runs as a handler,
+ * so the budget of the rehearsal covers a model that it calls through `durable(context)`.
+ */
 export type Score = (
   take: Take & { readonly id: string; readonly input: unknown; readonly recorded: Take },
+  context: Context,
 ) => number | boolean | Promise<number | boolean>;
 
 export interface RehearsalOptions<Code> {

@@ -156,9 +156,9 @@ class Rehearsal {
     for (const field of recording.ignored) this.ignored.add(field);
     if (score === undefined || !isComparable(rehearsed)) return { ...about, rehearsed };
     try {
-      if (!this.#recordedTakes.has(record)) this.#recordedTakes.set(record, scored(score, about, recording.take));
+      if (!this.#recordedTakes.has(record)) this.#recordedTakes.set(record, scored(sandbox, score, about, recording.take));
       const recorded = await this.#recordedTakes.get(record)!;
-      return { ...about, recorded, rehearsed: await scored(score, about, rehearsed) };
+      return { ...about, recorded, rehearsed: await scored(sandbox, score, about, rehearsed) };
     } catch (error) {
       // The other cases have cost money, so the rehearsal continues.
       const failure = { error: errorMessage(error), reason: `The score cannot be computed: ${errorMessage(error)}` };
@@ -171,11 +171,12 @@ class Rehearsal {
 }
 
 async function scored<T extends Take>(
+  sandbox: Sandbox,
   score: Score,
   { id, input, recorded }: Pick<RehearsedCase, 'id' | 'input' | 'recorded'>,
   take: T,
 ): Promise<T> {
-  const given = await score(structuredClone({ ...take, id, input, recorded }));
+  const given = await sandbox.pay((context) => score(structuredClone({ ...take, id, input, recorded }), context));
   return { ...take, score: Number(validate(z.number().or(z.boolean()), given, 'The result of the score')) };
 }
 

@@ -11,7 +11,7 @@ import { storeReader } from '../../app/stores.js';
 import { onAbort } from '../../base/async/on-abort.js';
 import { mapValues } from '../../base/objects.js';
 import { isolatedConfig } from '../../base/process/config.js';
-import type { Offer } from '../../core/adapter/index.js';
+import type { Context, Offer } from '../../core/adapter/index.js';
 import { type Entry, MAX_HISTORY, type Trial, WorkflowFull, type WorkflowRecord } from '../../core/adapter/trials.js';
 import type { Emitter } from '../../core/emitter.js';
 import type { Amounts } from '../../core/policies/budgets/contract.js';
@@ -24,6 +24,8 @@ import { explain } from '../../modules/views/why/read.js';
 
 /** The root of all tasks, whose budget they share. */
 const ROOT = 'sandbox';
+/** The capability that runs the functions of Sandbox.pay(). */
+const PAID = 'muster-score';
 const TRACEPARENT = `00-${'1'.repeat(32)}-${'1'.repeat(16)}-00`;
 const MAX_MS = 7 * 86_400_000;
 const SETTINGS = {
@@ -74,14 +76,17 @@ export interface SandboxOptions {
 
 export class Sandbox {
   readonly client: Client;
-  /** By id: those that are running. */
-  readonly cases: Map<string, Case>;
+  /** By id: those that are running. The task of pay() has no case. */
+  readonly cases: Map<string, Case | undefined>;
+  /** By id of their tasks. */
+  readonly #paid = new Map<string, (context: Context) => Promise<void>>();
+  #paidCount = 0;
   /** By id: the dependencies of the copied tasks. */
   readonly #dependencies = new Map<string, TaskCopy['dependencies']>();
   readonly #instance: Instance;
   readonly #budget: Amounts | undefined;
 
-  private constructor(instance: Instance, cases: Map<string, Case>, budget: Amounts | undefined) {
+  private constructor(instance: Instance, cases: Sandbox['cases'], budget: Amounts | undefined) {
     this.#instance = instance;
     this.client = new Client(instance, () => instance.close());
     this.cases = cases;
@@ -96,7 +101,7 @@ export class Sandbox {
     const { concurrency, budget } = options;
     const world = new MemoryWorld();
     const config = isolatedConfig(SETTINGS);
-    const cases = new Map<string, Case>();
+    const cases: Sandbox['cases'] = new Map();
     const managerPorts = portsOf(world);
     const manager = await startManager(managerPorts, config, 0, () => managerPorts.close());
     const observe = (emitter: Emitter): void => {
@@ -122,6 +127,34 @@ export class Sandbox {
 
   async spent(): Promise<Amounts> {
     return (await this.#instance.ports.budgets.find(ROOT))?.spent ?? {};
+  }
+
+  /** What the agent must offer for pay(). None without a budget. */
+  get offers(): Offer[] {
+    if (this.#budget === undefined) return [];
+    const record = { name: PAID, description: '', parameters: {}, tags: [], breaker: false as const };
+    const invoke: Offer['invoke'] = (_, context) => this.#paid.get(context.id)!(context);
+    return [{ name: PAID, record, timeoutMs: MAX_MS, breaker: false, mayDecide: false, invoke }];
+  }
+
+  /** Runs `code` as a handler whose calls are charged to the budget. It also starts if the budget is spent. */
+  async pay<T>(code: (context: Context) => T | Promise<T>): Promise<T> {
+    const id = `${PAID}-${this.#paidCount++}`;
+    let result: T;
+    this.cases.set(id, undefined);
+    this.#paid.set(id, async (context) => {
+      result = await code(context);
+    });
+    try {
+      const message = { capability: PAID, parameters: {}, retry: { max_attempts: 1 } } as TaskMessage;
+      await this.submit({ id, message, dependencies: {} }, false);
+      const { status, error, reason } = await this.client.outcome(id, { timeoutMs: MAX_MS });
+      if (status !== 'completed') throw new Error(error?.message ?? reason);
+      return result!;
+    } finally {
+      this.#paid.delete(id);
+      this.#forget(id);
+    }
   }
 
   why(id: string): ReturnType<typeof explain> {
@@ -187,9 +220,9 @@ export class Sandbox {
   }
 
   /** Under the id of the original, since the code may have put it into a prompt or the name of a step. */
-  async submit({ id, message: copied, dependencies }: TaskCopy): Promise<void> {
+  async submit({ id, message: copied, dependencies }: TaskCopy, budgeted = this.#budget !== undefined): Promise<void> {
     const { taskCommands, values, config } = this.#instance;
-    const message = { ...copied, root: ROOT, parent: ROOT, hops: 1, ...(this.#budget && { budgeted: true }) };
+    const message = { ...copied, root: ROOT, parent: ROOT, hops: 1, ...(budgeted && { budgeted }) };
     this.#dependencies.set(id, dependencies);
     const limits = { maxPayload: config.MUSTER_MAX_PAYLOAD };
     let task = prepareForeign(id, message, TRACEPARENT, { maxPayload: Number.POSITIVE_INFINITY }, POLICIES);

@@ -239,6 +239,23 @@ it("the provider's searches have a fee", async () => {
   expect(await usdOf(openai.responses('gpt-4o'), { tools: { find: openai.tools.webSearch({}) } })).toBe(0.0225);
 });
 
+it.each([
+  ['flex', {}, 0.05],
+  [undefined, { trafficType: 'ON_DEMAND_PRIORITY' }, 0.18],
+  ['priority', { serviceTier: 'standard' }, 0.1],
+])("Google's tier %s is requested, and %j reported", async (serviceTier, usageMetadata, usd) => {
+  const doGenerate = async () => ({
+    content: [{ type: 'text', text: 'Yes' }],
+    finishReason: { unified: 'stop' },
+    usage: { inputTokens: { total: 1_000_000 }, outputTokens: { total: 0 } },
+    warnings: [],
+    response: { body: { usageMetadata } },
+  });
+  const { specificationVersion } = fleet.openai().chat('gpt-5');
+  const model = { specificationVersion, provider: 'google', modelId: 'gemini-2.5-flash-lite', supportedUrls: {} };
+  expect(await usdOf({ ...model, doGenerate } as never, { providerOptions: { google: { serviceTier } } })).toBe(usd);
+});
+
 it("Gemini's media, tool results and searches are priced", () => {
   const usd = (modelId: string, raw: object) => {
     const usage = { inputTokens: { total: 1000, cacheRead: 100 }, outputTokens: { total: 2000 }, raw } as never;

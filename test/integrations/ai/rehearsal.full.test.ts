@@ -4,6 +4,7 @@ import { capability, type Flow, workflow } from 'muster';
 import { durable } from 'muster/ai';
 import { rehearseWorkflows, type ScriptedReply, type ScriptedRequest, scriptedModel } from 'muster/testing';
 import { z } from 'zod';
+import type { Score } from '../../../src/integrations/changes/contract.js';
 import { judgeRehearsal, type Thresholds } from '../../../src/integrations/changes/thresholds.js';
 import { final, offer, result, start, stopAgents, useManualWorld, world } from '../../core/worker/manual-workflows.js';
 
@@ -167,6 +168,19 @@ describe('a rehearsal', () => {
       expect(groups.skipped).toBeGreaterThan(0);
     },
   );
+
+  it('charges the model of a score to the budget', async () => {
+    await record();
+    const judge = scriptedModel(() => 'good');
+    const score: Score = async (_, context) =>
+      (await generateText({ model: durable(context).model(judge), prompt: 'Rate it' })).text === 'good';
+    const paid = await rehearse(support(), { score });
+    expect([paid.score, judge.requests.length]).toEqual([{ recorded: 1, rehearsed: 1 }, 6]);
+    expect(paid.spent.tokens).toBeGreaterThan(0);
+    const refused = await rehearse(support(), { score, budget: { tokens: 1 } });
+    expect([refused.score, judge.requests.length]).toEqual([undefined, 6]);
+    expect(refused.cases[0]!.rehearsed.reason).toContain('budget');
+  });
 
   it("shows the model's own variation with a baseline, and scores both sides", async () => {
     await record();

@@ -4,12 +4,13 @@ Invariant: each call has exactly one Meter. LangChain adds that of the context t
 """
 
 import asyncio
+import copy
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
-from langchain_core.callbacks import BaseCallbackHandler
+from langchain_core.callbacks import AsyncCallbackManager, BaseCallbackHandler
 from langchain_core.messages import BaseMessage, HumanMessage
 from langchain_core.outputs import LLMResult
 from langchain_core.tracers.context import register_configure_hook
@@ -202,12 +203,31 @@ class _ListenerGuard(BaseCallbackHandler):
         paying_attempt(current_attempt.get())
 
 
+_start_text = AsyncCallbackManager.on_llm_start
+
+
+async def _start_text_in_all(
+    manager: AsyncCallbackManager, serialized: Any, prompts: list[str], run_id: UUID | None = None, **given: Any
+) -> Any:
+    """If one handler runs inline, LangChain tells no other, such as a Meter, that the call of a text model begins."""
+    if current_work.get() is None or len(prompts) != 1:
+        return await _start_text(manager, serialized, prompts, run_id, **given)
+    for is_inline in (True, False):
+        part = copy.copy(manager)
+        part.handlers = [handler for handler in manager.handlers if bool(handler.run_inline) is is_inline]
+        (run,) = await _start_text(part, serialized, prompts, run_id, **given)
+        run_id = run.run_id
+    run.handlers = manager.handlers
+    return [run]
+
+
 _begun: ContextVar[tuple[UUID, ...]] = ContextVar("muster.begun_calls", default=())
 """The calls that have begun in this context, outermost first. Some may have ended."""
 _nesting: ContextVar[_Nesting | None] = ContextVar("muster.nesting", default=None)
 _guard: ContextVar[_ListenerGuard | None] = ContextVar("muster.listener_guard", default=None)
 current_meter: ContextVar[Meter | None] = ContextVar("muster.meter", default=None)
 
+AsyncCallbackManager.on_llm_start = _start_text_in_all  # type: ignore[method-assign,assignment]
 register_configure_hook(current_meter, inheritable=True, handle_class=Meter)
 register_configure_hook(_guard, inheritable=False)
 register_configure_hook(_nesting, inheritable=False)
