@@ -1,4 +1,4 @@
-"""Every public method of a model class is charged, is refused, or makes no request. A new one fails until it is listed."""
+"""Every public method of a model class is charged, is refused, or makes no request. A new one must be listed."""
 
 import asyncio
 import inspect
@@ -260,7 +260,12 @@ CLASSES: list[tuple[Any, Any, Calls, str]] = [
         called("embed", "Hi", input_type="query"),
         "count_tokens max_input_tokens prepare_embed",
     ),
-    (ai.ImageGenerator, ai.ImageGenerator(Drawing()), called("generate generate_sync", "Hi"), "instrument_all override"),
+    (
+        ai.ImageGenerator,
+        ai.ImageGenerator(Drawing()),
+        called("generate generate_sync", "Hi"),
+        "instrument_all override",
+    ),
     (ai.ImageGenerationModel, Drawing(), called("generate", "Hi"), "prepare_generate"),
     (ai.Transcriber, ai.Transcriber(Hearing()), called("transcribe transcribe_sync", AUDIO), "instrument_all override"),
     (ai.TranscriptionModel, Hearing(), called("transcribe", AUDIO), "prepare_transcribe profile"),
@@ -348,6 +353,14 @@ def test_a_batched_run_is_charged_the_rates_of_batches(run: Any, is_durable: boo
     usd = (500 * 1.25 + 100 * 10) / 2e6
     assert run(lambda _: batched.run("Hi"), budget={"usd": 1}) == (1, {"tokens": 600, "usd": usd})
     assert run(lambda _: batched.run("Hi"), budget={"tokens": 1})[0] == 0
+
+
+def test_a_model_that_calls_one_of_another_kind_pays_for_both(run: Any) -> None:
+    async def retrieve(*_: Any) -> ModelResponse:
+        await ai.Embedder(Embedding()).embed_query("Hi")
+        return answer()
+
+    assert run(lambda _: ai.Agent(Scripted(retrieve)).run("Hi"))[1]["tokens"] > 600
 
 
 def test_a_transcription_is_charged_by_its_duration(run: Any) -> None:

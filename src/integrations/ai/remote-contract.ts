@@ -85,7 +85,9 @@ const usage = z.strictObject({
   cache_read_audio: count.optional(),
   output_audio: count.optional(),
   web_searches: count.optional(),
-  usd: rate.optional().meta({ description: 'The cost of a call that has other rates, such as those of images or audio.' }),
+  usd: rate
+    .optional()
+    .meta({ description: 'The cost of a call that has other rates, such as those of images or audio.' }),
   received_bytes: count.max(4_000_000).default(0).meta({
     description: 'After a `failure`, send 0 unless all output was seen: the call then counts with its limit.',
   }),

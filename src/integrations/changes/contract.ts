@@ -1,7 +1,7 @@
 // The options and reports of a check and of a rehearsal. The reports are what `--json` prints.
 
-import type { Context } from '../../core/adapter/index.js';
 import type { StepKind } from '../../core/adapter/history.js';
+import type { Context } from '../../core/adapter/index.js';
 import type { Amounts } from '../../core/policies/budgets/contract.js';
 
 /**

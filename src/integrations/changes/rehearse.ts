@@ -156,7 +156,8 @@ class Rehearsal {
     for (const field of recording.ignored) this.ignored.add(field);
     if (score === undefined || !isComparable(rehearsed)) return { ...about, rehearsed };
     try {
-      if (!this.#recordedTakes.has(record)) this.#recordedTakes.set(record, scored(sandbox, score, about, recording.take));
+      if (!this.#recordedTakes.has(record))
+        this.#recordedTakes.set(record, scored(sandbox, score, about, recording.take));
       const recorded = await this.#recordedTakes.get(record)!;
       return { ...about, recorded, rehearsed: await scored(sandbox, score, about, rehearsed) };
     } catch (error) {

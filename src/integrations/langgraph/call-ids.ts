@@ -71,6 +71,7 @@ export const separatingStreamedIds = (stream: Generate): Generate =>
     const chunks = stream.call(this, input, ...rest) as AsyncGenerator<AIMessageChunk>;
     if (separatorOf === undefined) return chunks;
     return (async function* () {
+      // biome-ignore lint/complexity/useLiteralKeys: The method is protected.
       const prompt = BaseChatModel['_convertInputToPromptValue'](input as BaseLanguageModelInput).toChatMessages();
       const separate = separatorOf(prompt, 0);
       const known = new Map<string, Promise<string>>();

@@ -216,7 +216,9 @@ export async function hookModels(findCaller: FindCaller): Promise<void> {
     wrap(BaseChatModel.prototype, 'generate', (method) => separatingCallIds(meteredGenerate(findCaller)(method)));
     wrap(BaseChatModel.prototype, 'streamEvents', meteredEvents(findCaller));
     wrap(BaseLLM.prototype, 'generate', meteredGenerate(findCaller));
-    wrap(BaseChatModel.prototype, '_streamIterator', (method) => meteredStream(findCaller)(separatingStreamedIds(method)));
+    wrap(BaseChatModel.prototype, '_streamIterator', (method) =>
+      meteredStream(findCaller)(separatingStreamedIds(method)),
+    );
     wrap(BaseLLM.prototype, '_streamIterator', meteredStream(findCaller));
     wrap(CallbackManager, 'configure', addingMeter);
     wrap(CallbackManager.prototype, 'handleChatModelStart', throwingRefusal);

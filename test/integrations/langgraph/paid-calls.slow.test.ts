@@ -52,7 +52,10 @@ class Text extends BaseLLM {
 
   async _generate() {
     requests++;
-    return { generations: [[{ text: 'Yes' }]], llmOutput: { tokenUsage: { promptTokens: 500, completionTokens: 100 } } };
+    return {
+      generations: [[{ text: 'Yes' }]],
+      llmOutput: { tokenUsage: { promptTokens: 500, completionTokens: 100 } },
+    };
   }
 }
 

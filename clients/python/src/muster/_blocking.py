@@ -100,7 +100,9 @@ class LoopThread:
 
     def __init__(self, name: str) -> None:
         self.loop = asyncio.new_event_loop()
-        self._thread = threading.Thread(target=self.loop.run_forever, name=name, daemon=True, context=contextvars.Context())
+        self._thread = threading.Thread(
+            target=self.loop.run_forever, name=name, daemon=True, context=contextvars.Context()
+        )
         self._thread.start()
 
     def close(self) -> None:

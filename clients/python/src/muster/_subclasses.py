@@ -1,37 +1,39 @@
 """Wraps a method in every implementation of a framework's model class, whose base has no code that all calls pass.
 
-Invariant: of the wrapped methods that one call passes, only the outermost charges it.
+Invariant: of the wrapped methods that one call passes, only the outermost charges it. A model may also call one of
+another kind, such as an embedding model, which is a call of its own.
 """
 
 import inspect
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import Any
+from typing import Any, Literal
 
 from ._attempt import Attempt, current_attempt, paying_attempt
 from ._pools import metering
 
 type Method = Callable[..., Any]
+type Kind = Literal["language", "embedding", "image", "transcription"]
 
-_is_charged: ContextVar[bool] = ContextVar("muster.is_charged", default=False)
-metering.append(_is_charged)
+_charged: ContextVar[Kind | None] = ContextVar("muster.charged", default=None)
+metering.append(_charged)
 
 
-def payer() -> Attempt | None:
+def payer(kind: Kind = "language") -> Attempt | None:
     """None if an enclosing method charges this call, or if it is not metered. Raises as paying_attempt() does."""
-    attempt = None if _is_charged.get() else paying_attempt(current_attempt.get())
+    attempt = None if _charged.get() == kind else paying_attempt(current_attempt.get())
     return None if attempt is None or attempt.is_checked else attempt
 
 
 @contextmanager
-def charged() -> Iterator[None]:
+def charged(kind: Kind = "language") -> Iterator[None]:
     """For the code that sends a call which the caller charges."""
-    token = _is_charged.set(True)
+    token = _charged.set(kind)
     try:
         yield
     finally:
-        _is_charged.reset(token)
+        _charged.reset(token)
 
 
 def wrap_subclasses(

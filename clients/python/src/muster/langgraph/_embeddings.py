@@ -66,12 +66,12 @@ class _Meter:
         )
 
     def send[T](self, texts: list[str], embed: Callable[[], T]) -> T:
-        if not texts or (attempt := payer()) is None:
+        if not texts or (attempt := payer("embedding")) is None:
             return embed()
         call = self._call(attempt, texts)
         result_of(start(call.begin(blocks_loop=is_on_loop(attempt))), attempt)
         try:
-            with charged():
+            with charged("embedding"):
                 vectors = embed()
         except BaseException as error:
             result_of(start(call.fail(error)), attempt)
@@ -80,12 +80,12 @@ class _Meter:
         return vectors
 
     async def send_async[T](self, texts: list[str], embed: Callable[[], Awaitable[T]]) -> T:
-        if not texts or (attempt := payer()) is None:
+        if not texts or (attempt := payer("embedding")) is None:
             return await embed()
         call = self._call(attempt, texts)
         await asyncio.wrap_future(start(call.begin()))
         try:
-            with charged():
+            with charged("embedding"):
                 vectors = await embed()
         except BaseException as error:
             await asyncio.wrap_future(start(call.fail(error)))

@@ -24,7 +24,7 @@ from .. import _model_calls
 from .._attempt import Attempt
 from .._model_calls import ModelCall, Prompt, Usage
 from .._step_code import running_step
-from .._subclasses import Method, charged, payer, wrap_subclasses
+from .._subclasses import Kind, Method, charged, payer, wrap_subclasses
 from ..errors import MusterError
 from ._messages import prompt_of
 from ._metered import Metered, on_loop_of, stated_prices, usage_of
@@ -35,11 +35,11 @@ def _call(attempt: Attempt, model: Any, prompt: Prompt) -> ModelCall:
     return ModelCall(attempt, named, prompt, step=running_step.get(), prices=stated_prices.get(), sends_limit=False)
 
 
-async def _sent[T](attempt: Attempt, call: ModelCall, send: Callable[[], Awaitable[T]]) -> T:
+async def _sent[T](attempt: Attempt, call: ModelCall, send: Callable[[], Awaitable[T]], kind: Kind = "language") -> T:
     """The caller ends the call, unless this raises."""
     await on_loop_of(attempt, call.begin())
     try:
-        with charged():
+        with charged(kind):
             return await send()
     except BaseException as error:
         await on_loop_of(attempt, call.fail(error))
@@ -69,16 +69,16 @@ def _request(name: str) -> Callable[[Method], Method]:
     return wrapper
 
 
-def _measured(describe: Callable[..., Prompt]) -> Callable[[Method], Method]:
+def _measured(kind: Kind, describe: Callable[..., Prompt]) -> Callable[[Method], Method]:
     """For a method whose result has a `usage`. `describe` gets its arguments."""
 
     def wrapper(method: Method) -> Method:
         @functools.wraps(method)
         async def send(model: Any, /, *args: Any, **options: Any) -> Any:
-            if (attempt := payer()) is None:
+            if (attempt := payer(kind)) is None:
                 return await method(model, *args, **options)
             call = _call(attempt, model, describe(*args, **options))
-            result = await _sent(attempt, call, lambda: method(model, *args, **options))
+            result = await _sent(attempt, call, lambda: method(model, *args, **options), kind)
             usage = Usage(result.usage.input_tokens or None, result.usage.output_tokens, model=result.model_name)
             # The rates of images and audio depend on counts that only Pydantic AI has.
             if hasattr(result, "cost") and model.model_name not in (stated_prices.get() or {}):
@@ -157,7 +157,10 @@ async def _metered_in_batch(
     if (attempt := payer()) is None:
         return await send()
     request = BatchRequest(
-        custom_id="", messages=messages, model_settings=model_settings, model_request_parameters=model_request_parameters
+        custom_id="",
+        messages=messages,
+        model_settings=model_settings,
+        model_request_parameters=model_request_parameters,
     )
     if getattr(messages[-1], "state", None) != "suspended":
         call = _call(attempt, model, _batch_prompt(model, request))
@@ -228,10 +231,10 @@ wrap_subclasses(
     },
     but=(WrapperModel, FallbackModel),
 )
-wrap_subclasses(DecisionModel, {"decide": _measured(_decision)})
-wrap_subclasses(EmbeddingModel, {"embed": _measured(_texts)})
-wrap_subclasses(ImageGenerationModel, {"generate": _measured(_drawing)})
-wrap_subclasses(TranscriptionModel, {"transcribe": _measured(_recording)})
+wrap_subclasses(DecisionModel, {"decide": _measured("language", _decision)})
+wrap_subclasses(EmbeddingModel, {"embed": _measured("embedding", _texts)})
+wrap_subclasses(ImageGenerationModel, {"generate": _measured("image", _drawing)})
+wrap_subclasses(TranscriptionModel, {"transcribe": _measured("transcription", _recording)})
 wrap_subclasses(
     RealtimeModel,
     {
