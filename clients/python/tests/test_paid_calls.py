@@ -27,6 +27,7 @@ from pydantic_ai.images import TestImageGenerationModel
 from pydantic_ai.messages import BinaryContent, ModelRequest, ModelResponse, TextPart
 from pydantic_ai.models import Model, ModelRequestContext, ModelRequestParameters
 from pydantic_ai.models.batch import BatchRequest
+from pydantic_ai.models.decision import DecisionModel, DecisionRequest, DecisionResponse
 from pydantic_ai.models.function import FunctionModel
 from pydantic_ai.realtime import RealtimeModel
 from pydantic_ai.transcription import TestTranscriptionModel, TranscriptionResult
@@ -103,6 +104,13 @@ class Hearing(TestTranscriptionModel):
         return sent(TranscriptionResult("Yes", model_name=self.model_name, provider_name="openai", usage=usage))
 
 
+class Deciding(DecisionModel[None]):
+    model_name = system = "deciding"
+
+    async def decide(self, *args: Any, **options: Any) -> DecisionResponse:
+        return sent(DecisionResponse(answers={}, model_name="deciding", usage=RequestUsage(input_tokens=600)))
+
+
 class Talking(RealtimeModel):
     model_name = system = "talking"
 
@@ -163,7 +171,7 @@ REQUEST = (MESSAGES, None, ModelRequestParameters())
 BATCH = [BatchRequest(custom_id="a", messages=MESSAGES)]
 AUDIO = BinaryContent(b"sound", media_type="audio/wav")
 SOON = timedelta(milliseconds=1)
-scripted = Scripted(answer, stream_function=stream)
+scripted = Scripted(answer, stream_function=stream, profile={"supports_compaction_on_demand": True})
 
 RUNNABLE: Calls = {
     **called("invoke ainvoke stream astream astream_events astream_log", "Hi"),
@@ -235,6 +243,7 @@ CLASSES: list[tuple[Any, Any, Calls, str]] = [
         customize_request_parameters prepare_messages prepare_request profile resolve_cache_retention
         resolve_prompt_cache_retention supported_native_tools unsupported_native_tool_settings""",
     ),
+    (DecisionModel, Deciding(), called("decide", DecisionRequest(state="Hi", questions={}), {}), " ".join(dir(Model))),
     (
         direct,
         direct,

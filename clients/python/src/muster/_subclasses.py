@@ -52,7 +52,7 @@ def wrap_subclasses(
 
     def init_subclass(kind: type, /, **options: Any) -> None:
         if earlier is None:
-            super(base, kind).__init_subclass__(**options)  # type: ignore[arg-type]
+            super(base, kind).__init_subclass__(**options)
         else:
             earlier.__func__(kind, **options)
         wrap(kind)
