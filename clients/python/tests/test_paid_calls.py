@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager
 from contextvars import Context as Variables
+from dataclasses import replace
 from datetime import timedelta
 from typing import Any
 
@@ -24,7 +25,7 @@ from pydantic_ai import direct
 from pydantic_ai.capabilities import BatchModelRequests, NativeCompaction
 from pydantic_ai.embeddings import TestEmbeddingModel
 from pydantic_ai.images import TestImageGenerationModel
-from pydantic_ai.messages import BinaryContent, ModelRequest, ModelResponse, TextPart
+from pydantic_ai.messages import BinaryContent, CompactionPart, ModelRequest, ModelResponse, TextPart
 from pydantic_ai.models import Model, ModelRequestContext, ModelRequestParameters
 from pydantic_ai.models.batch import BatchRequest
 from pydantic_ai.models.decision import DecisionModel, DecisionRequest, DecisionResponse
@@ -85,7 +86,7 @@ async def stream(*_: Any) -> AsyncIterator[str]:
 
 class Scripted(FunctionModel):
     async def compact_messages(self, request_context: Any, *, instructions: str | None = None) -> ModelResponse:
-        return answer()
+        return replace(answer(), parts=[CompactionPart("Yes", provider_name=self.system)])
 
 
 class Embedding(TestEmbeddingModel):
