@@ -140,17 +140,21 @@ export class Sandbox {
   /** Runs `code` as a handler whose calls are charged to the budget. It also starts if the budget is spent. */
   async pay<T>(code: (context: Context) => T | Promise<T>): Promise<T> {
     const id = `${PAID}-${this.#paidCount++}`;
-    let result: T;
+    let result: Promise<T> | undefined;
     this.cases.set(id, undefined);
     this.#paid.set(id, async (context) => {
-      result = await code(context);
+      result = Promise.try(code, context);
+      await result;
     });
     try {
       const message = { capability: PAID, parameters: {}, retry: { max_attempts: 1 } } as TaskMessage;
       await this.submit({ id, message, dependencies: {} }, false);
-      const { status, error, reason } = await this.client.outcome(id, { timeoutMs: MAX_MS });
-      if (status !== 'completed') throw new Error(error?.message ?? reason);
-      return result!;
+      await this.client.result(id, { timeoutMs: MAX_MS }).catch(async (error) => {
+        // The error of the code says more than that of its task.
+        await result;
+        throw error;
+      });
+      return await result!;
     } finally {
       this.#paid.delete(id);
       this.#forget(id);

@@ -282,6 +282,7 @@ it("charges a call with a node's config to its task, even in the context of anot
       resolve(end);
     };
   });
+  await client.tenants.create({ name: 'bystander' });
   await client.submit('borrowing', {}, { tenant: 'bystander' });
   const end = await borrowed;
   expect((await run('queued', ['answered'])).total).toBe(INPUT + SEEN);

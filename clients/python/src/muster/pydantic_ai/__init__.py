@@ -11,7 +11,7 @@ except ImportError as error:
         "run: pip install 'pydantic-ai-slim>=2.85'"
     ) from error
 
-from . import _ambient  # noqa: F401
+from . import _ambient, _models  # noqa: F401
 from ._durability import MusterDurability, idempotency_key
 from ._run import ApprovalTerms
 

@@ -18,7 +18,6 @@ from pydantic_ai.models import Model
 
 from .._attempt import Attempt, current_attempt, paying_attempt
 from .._model_calls import Prices
-from . import _models  # noqa: F401
 from ._call import Call, current_call
 from ._durability import MusterDurability
 from ._metered import metered, stated_prices
