@@ -1,7 +1,7 @@
 // The stores as a scoped caller reads them. A task that it may see can wait for, or descend from, one that it may not.
 
 import { overlay } from '../base/overlay.js';
-import type { Scope } from '../core/access/contract.js';
+import { highestRole, type Principal } from '../core/access/contract.js';
 import { withPublicErrors } from '../core/data/output/public-errors.js';
 import { findInScope, idsInScope, isTreeInScope } from '../core/tasks/scope.js';
 import type { StoreReader } from './stores.js';
@@ -37,7 +37,8 @@ function ofTenant(stores: StoreReader): StoreReader {
   };
 }
 
-export function scopedReader(all: StoreReader, scope: Scope | undefined): StoreReader {
+export function scopedReader(given: StoreReader, { scope, roles }: Pick<Principal, 'scope' | 'roles'>): StoreReader {
+  const all = { ...given, role: highestRole(roles) };
   if (scope === undefined) return all;
   const stores = scope.tenants === undefined ? all : ofTenant(all);
   const { tasks, locks, limits, budgets } = stores;

@@ -9,7 +9,7 @@ import { redisExpiringStore } from '../base/redis/expiring.js';
 import { KeyPoll } from '../base/redis/key-poll.js';
 import { remainderIn } from '../base/redis/remainder.js';
 import { type Clock, systemClock } from '../base/time/clock.js';
-import type { Scope } from '../core/access/contract.js';
+import type { Role, Scope } from '../core/access/contract.js';
 import type { Values } from '../core/data/values/values.js';
 import { FormatStore } from '../core/formats/redis-store.js';
 import type { Chain } from '../core/journal/chain.js';
@@ -90,6 +90,8 @@ export interface Stores extends CoreStores {
 export interface StoreReader extends Stores, Reading {
   /** The scope of the caller's credentials, for a query that selects work itself. */
   readonly scope?: Scope | undefined;
+  /** The highest role of those credentials. Unset without credentials, when the login of the process decides. */
+  readonly role?: Role | undefined;
 }
 
 /** The part of an Instance that a StoreReader is made from. */

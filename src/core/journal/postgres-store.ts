@@ -277,7 +277,7 @@ function rowOf(link: Link, source: string): object {
   return { ms, sequence, source, text, hash, content, is_kept: isKept, ...derived };
 }
 
-/** Selects the entries that matches() in search.ts accepts, and with an `object` all those about dead letters. */
+/** Selects the entries that matches() in search.ts accepts, and with an `object` or `labels` all those about dead letters. */
 function conditionsOf({ actor, action, object, of, since, until, tenant, labels }: JournalFilter): Conditions {
   const where = new Conditions();
   const fits = (column: string, wanted: string): string =>
@@ -292,6 +292,6 @@ function conditionsOf({ actor, action, object, of, since, until, tenant, labels 
   if (of === 'operators') where.add(`action <> ALL(${where.parameter([...OF_AGENTS])})`);
   if (since !== undefined) where.add(`ms >= ${where.parameter(since)}`);
   if (until !== undefined) where.add(`ms < ${where.parameter(until)}`);
-  where.addOwner(tenant, labels);
+  where.addOwner(tenant, labels, of === 'decisions' ? undefined : `action LIKE '${OF_LETTERS}%'`);
   return where;
 }

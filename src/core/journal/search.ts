@@ -1,5 +1,6 @@
 // Searches the journal page by page, without loading all of its entries.
 import { isDecision, ownerOf } from './decisions.js';
+import { labelDigest } from './label-digests.js';
 import type { Journal, JournalEntry, JournalFilter } from './store.js';
 
 export type { JournalFilter };
@@ -14,7 +15,7 @@ const PAGE = 1000;
 
 export function matches(entry: JournalEntry, filter: JournalFilter): boolean {
   const { actor, action, object, of = 'all', since, until, tenant, labels = {} } = filter;
-  const { tenant: own, labels: has = {} } = ownerOf(entry);
+  const { tenant: own } = ownerOf(entry);
   return (
     fits(entry.actor, actor) &&
     fits(entry.action, action) &&
@@ -23,8 +24,15 @@ export function matches(entry: JournalEntry, filter: JournalFilter): boolean {
     (since === undefined || msOf(entry) >= since) &&
     (until === undefined || msOf(entry) < until) &&
     (tenant === undefined || own === tenant) &&
-    Object.entries(labels).every(([name, value]) => Object.hasOwn(has, name) && has[name] === (value ?? has[name]))
+    Object.entries(labels).every(([name, value]) => hasLabel(entry, name, value))
   );
+}
+
+function hasLabel(entry: JournalEntry, name: string, value: string | null): boolean {
+  const digests = entry.details?.label_digests;
+  if (entry.action.startsWith(OF_LETTERS) && Array.isArray(digests)) return digests.includes(labelDigest(name, value));
+  const { labels = {} } = ownerOf(entry);
+  return Object.hasOwn(labels, name) && labels[name] === (value ?? labels[name]);
 }
 
 /** An action on dead letters is also about each listed one, and about its task. */

@@ -18,11 +18,15 @@ export class Conditions {
   }
 
   /** Filters by the columns `tenant` and `labels`. */
-  addOwner(tenant: string | undefined, labels: LabelFilter = {}): void {
+  /** `otherwise`: a condition under which a row need not have the labels. */
+  addOwner(tenant: string | undefined, labels: LabelFilter = {}, otherwise?: string): void {
     if (tenant !== undefined) this.add(`tenant = ${this.parameter(tenant)}`);
     for (const [name, value] of Object.entries(labels)) {
-      if (value === null) this.add(`labels ? ${this.parameter(name)}`);
-      else this.add(`labels @> ${this.parameter(storableJson({ [name]: value }))}::jsonb`);
+      const has =
+        value === null
+          ? `labels ? ${this.parameter(name)}`
+          : `labels @> ${this.parameter(storableJson({ [name]: value }))}::jsonb`;
+      this.add(otherwise === undefined ? has : `(${has} OR ${otherwise})`);
     }
   }
 

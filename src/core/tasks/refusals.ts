@@ -7,6 +7,7 @@ import { splitTaskId } from '../../base/names.js';
 import type { Scope } from '../access/contract.js';
 import type { DeadLetterStore, Refusal } from '../queue/dead-letters/store.js';
 import { TaskNotFound } from '../queue/task/errors.js';
+import type { TaskLookup } from '../queue/task/lookup.js';
 import type { TaskOutcome } from './contract.js';
 import { isNotFound } from './pending.js';
 import { covers } from './scope.js';
@@ -35,8 +36,15 @@ export function refusedOutcome(id: string, { letter, reason, error }: Refusal): 
   return { id, status: 'dead', reason: reasons[reason] ?? 'invalid_input', attempt: 0, error, dead_letter: letter };
 }
 
-/** TASK_NOT_FOUND, which names the refusal if there is one. */
-export async function taskNotFound(letters: Letters, id: string, scope?: Scope): Promise<MusterError> {
+export const taskErased = (id: string): MusterError => MessageNotStored(id, 'it was erased.');
+
+/** TASK_NOT_FOUND, which names the refusal or the erasure if there is one. An erased id is in nobody's scope. */
+export async function taskNotFound(
+  { letters, tasks }: { readonly letters: Letters; readonly tasks: Pick<TaskLookup, 'wasErased'> },
+  id: string,
+  scope?: Scope,
+): Promise<MusterError> {
+  if (scope === undefined && (await tasks.wasErased(id))) return taskErased(id);
   const refusal = await findRefusal(letters, id, scope);
   if (refusal === undefined) return TaskNotFound(id);
   return MessageNotStored(id, refusalText(refusal), { details: { dead_letter: refusal.letter, error: refusal.error } });

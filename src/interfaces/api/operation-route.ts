@@ -115,7 +115,7 @@ function idempotencyKeyOf(header: string | string[] | undefined): string | undef
 }
 
 /** A scope of tenants is stricter than the names of one. */
-function readerOf({ client, principal: { scope } }: Pick<Call, 'client' | 'principal'>): StoreReader {
-  const stores = scopedReader(storeReader(client.instance), scope);
-  return scope?.tenants === undefined ? tenantReader(stores, client.callerContext) : stores;
+function readerOf({ client, principal }: Pick<Call, 'client' | 'principal'>): StoreReader {
+  const stores = scopedReader(storeReader(client.instance), principal);
+  return principal.scope?.tenants === undefined ? tenantReader(stores, client.callerContext) : stores;
 }

@@ -146,7 +146,7 @@ async function requireWork(
   if (!(await isInScope(tasks, scope, named))) {
     if (work.orRefusal && (await findRefusal(letters, named, scope)) !== undefined) return;
     if (work.orSourceId && (await findBySourceId(tasks, named, { scope })).length > 0) return;
-    throw kind === 'task' ? await taskNotFound(letters, named, scope) : NOT_FOUND[kind](work.id);
+    throw kind === 'task' ? await taskNotFound({ letters, tasks }, named, scope) : NOT_FOUND[kind](work.id);
   }
   if (reach === 'self') return;
   const id = (await tasks.survivorOf(named)) ?? named;

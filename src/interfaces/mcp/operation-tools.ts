@@ -12,6 +12,7 @@ import { newTraceparent } from '../../base/telemetry/tracing.js';
 import { unknownName } from '../../base/validation/closest.js';
 import { validate } from '../../base/validation/validate.js';
 import { LOCAL } from '../../core/access/authenticator.js';
+import { highestRole } from '../../core/access/contract.js';
 import { chainOf } from '../../core/messaging/requests/chain.js';
 import { requireOwnership } from '../api/ownership.js';
 import type { Call, Route } from '../api/route.js';
@@ -102,9 +103,10 @@ function toolOf(client: Client, operation: Operation | StoreQuery): Tool {
       }
       const origin = agent.origin();
       const caller = { client: agent.client(), actor: agent.id, signal, ...(origin.untrusted && { origin }) };
+      const role = principal && highestRole(principal.roles);
       const answer =
         operation.needs === 'stores'
-          ? await operation.run(tenantReader(storeReader(client.instance), client.callerContext), own)
+          ? await operation.run(tenantReader({ ...storeReader(client.instance), role }, client.callerContext), own)
           : await perform(operation, caller, own);
       if (operation.output === undefined) return { done: true };
       return isRecord(answer) ? answer : { answer };

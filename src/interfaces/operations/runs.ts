@@ -105,7 +105,7 @@ export const showRun = storeQuery({
   errors: ['TASK_NOT_FOUND'],
   async run({ tasks, letters }, { run_id: id }) {
     const found = await tasks.findRun(id);
-    if (found === undefined) throw await taskNotFound(letters, id);
+    if (found === undefined) throw await taskNotFound({ letters, tasks }, id);
     return found;
   },
 });

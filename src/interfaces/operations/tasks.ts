@@ -264,7 +264,7 @@ export const showTask = storeQuery({
   errors: ['TASK_NOT_FOUND', ...VALUE_ERRORS],
   async run({ tasks, agents, letters, risks, costs, values }, { task_id: id, max_bytes }) {
     const [found, attempts, given] = await Promise.all([tasks.find(id), tasks.history(id), risks.given(id)]);
-    if (found === undefined) throw await taskNotFound(letters, id);
+    if (found === undefined) throw await taskNotFound({ letters, tasks }, id);
     const cost = await ownCost({ costs }, found);
     const loaded = await values.load(await withMaxAttempts({ tasks, agents }, found), max_bytes);
     const [named = found] = await tasksWithPaths(tasks, [loaded]);
@@ -292,7 +292,7 @@ export const whyTask = storeQuery({
   errors: ['TASK_NOT_FOUND'],
   async run(stores, { task_id: id }) {
     const answer = await explain(stores, id);
-    if (answer.reason === 'unknown_id') throw await taskNotFound(stores.letters, id);
+    if (answer.reason === 'unknown_id') throw await taskNotFound(stores, id);
     return { ...answer, ...(await logsOfFailure(stores, answer.id)) };
   },
 });

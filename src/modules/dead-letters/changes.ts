@@ -1,10 +1,12 @@
-// Lists the values that an edit has changed, for the history of the task.
+// Lists the values that an edit has changed, and the edits of a refused message, for the history of the task.
 import { isDeepStrictEqual } from 'node:util';
 import { clip } from '../../base/clip.js';
 import { redactPayload } from '../../base/telemetry/redact.js';
-import type { ValueChange } from '../../core/queue/task/acts.js';
+import type { EditedBody, Refusal } from '../../core/queue/dead-letters/store.js';
+import { type PastRefusal, storableText, type ValueChange } from '../../core/queue/task/acts.js';
 
 const MAX_CHANGES = 20;
+const MAX_EDITS = 20;
 const MAX_LENGTH = 200;
 
 /** A value, and its redacted copy. Secrets are found before the comparison, while their fields still have names. */
@@ -17,6 +19,16 @@ interface Side {
 export function changesBetween(before: unknown, after: unknown): ValueChange[] {
   const sideOf = (value: unknown): Side => ({ value, shown: redactPayload(value) });
   return compare([], sideOf(before), sideOf(after)).take(MAX_CHANGES).toArray();
+}
+
+export function pastRefusal({ diedAt, error }: Pick<Refusal, 'diedAt' | 'error'>, edited?: EditedBody): PastRefusal {
+  const edits = (edited?.edits ?? []).slice(-MAX_EDITS).map(({ at, by, forced, after }) => ({
+    at: Date.parse(at),
+    by,
+    reason: forced && storableText(forced),
+    changes: edited?.changes?.[after],
+  }));
+  return { at: diedAt, error: { code: error.code, message: storableText(error.message) }, edits };
 }
 
 function* compare(path: readonly string[], before: Side, after: Side): Generator<ValueChange> {

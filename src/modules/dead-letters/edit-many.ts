@@ -6,7 +6,14 @@ import { quoteLongNumbers, readJson } from '../../base/json/parse.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { LetterBusy } from '../../core/queue/dead-letters/errors.js';
 import { checkEdit, type Editable, edit, editableOf } from './edit.js';
-import { addToJournal, journalSubject, type LetterDeps, type LetterWithBody, readBodies } from './find.js';
+import {
+  addToJournal,
+  journalSubject,
+  type LetterDeps,
+  type LetterWithBody,
+  labelDigestsOf,
+  readBodies,
+} from './find.js';
 import { readingProblem } from './replay-one.js';
 import type { LetterFilter } from './rules/filter.js';
 
@@ -50,13 +57,18 @@ export async function editMany(
   });
   const edited = results.filter(({ outcome }) => outcome === 'edited').map(({ letter }) => letter);
   // Each edit has an entry of its own too.
-  if (edited.length > 1 && options.isDryRun !== true)
-    await addToJournal(deps, {
-      action: 'letter.edit',
-      ...journalSubject(edited, { filter: options.filter ?? {} }),
-      reason: options.force,
-      outcome: `${edited.length} edited`,
-    });
+  if (edited.length <= 1 || options.isDryRun === true) return results;
+  const ids = new Set(edited);
+  const label_digests = await labelDigestsOf(
+    deps,
+    letters.filter(({ id }) => ids.has(id)),
+  );
+  await addToJournal(deps, {
+    action: 'letter.edit',
+    ...journalSubject(edited, { filter: options.filter ?? {}, label_digests }),
+    reason: options.force,
+    outcome: `${edited.length} edited`,
+  });
   return results;
 }
 

@@ -15,7 +15,14 @@ import { keyOf } from '../../core/queue/dead-letters/store.js';
 import { changesInput } from '../../core/tasks/replay/ancestry.js';
 import { isInScope } from '../../core/tasks/scope.js';
 import { changesBetween } from './changes.js';
-import { addToJournal, type LetterDeps, type LetterWithBody, readBodies, selectLetters } from './find.js';
+import {
+  addToJournal,
+  type LetterDeps,
+  type LetterWithBody,
+  labelDigestsOf,
+  readBodies,
+  selectLetters,
+} from './find.js';
 import { parametersOf, withInput, withoutLargeInput } from './large-input.js';
 import { noticeOf } from './notice.js';
 import { schemaChecks } from './schema.js';
@@ -210,19 +217,25 @@ export async function edit(deps: LetterDeps, opened: Editable, payload: unknown,
   const forced = force === undefined || problems.length === 0 ? {} : { forced: force };
   const lineage = [...edits, { by: deps.actor, at, before, after, ...forced }];
   const { kept, notes } = await noticeOf(deps, agents, letter, changesInput(lineage));
-  const became = await deps.letters.edit(keyOf(letter), { body: stored.toString(), edits: lineage }, edits.length);
+  const label_digests = await labelDigestsOf(deps, [letter]);
+  const changes = changesBetween(opened.payload, letter.task === undefined ? payloadOf(letter, next) : payload);
+  const earlier = letter.task === undefined && { ...(await deps.letters.edited([letter.id])).get(letter.id)?.changes };
+  const edited = {
+    body: stored.toString(),
+    edits: lineage,
+    ...(earlier && { changes: { ...earlier, [after]: changes } }),
+  };
+  const became = await deps.letters.edit(keyOf(letter), edited, edits.length);
   if (became === 'gone') throw LetterNotFound(letter.id);
   if (became === 'changed') throw LetterChanged(letter.id);
-  if (letter.task !== undefined) {
-    const changes = changesBetween(opened.payload, payload);
+  if (letter.task !== undefined)
     await deps.tasks.addAct(letter.task, { act: 'edited', by: deps.actor, reason: force, changes });
-  }
   await addToJournal(deps, {
     action: 'letter.edit',
     object: letter.id,
     reason: force,
     outcome: 'done',
-    details: { before, after, queue: letter.queue },
+    details: { before, after, queue: letter.queue, label_digests },
   });
   const { id, capability, task } = letter;
   deps.emitter.emit('letter.edited', { letter: id, capability, ...(task !== undefined && { task }) });

@@ -8,6 +8,7 @@ import { decompressed, withPlainBody } from '../../base/json/body.js';
 import type { Values } from '../../core/data/values/values.js';
 import type { Emitter } from '../../core/emitter.js';
 import type { CorePorts } from '../../core/instance.js';
+import { labelDigests } from '../../core/journal/label-digests.js';
 import type { NewJournalEntry } from '../../core/journal/store.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { below, labeled } from '../../core/queue/dead-letters/entries.js';
@@ -21,6 +22,7 @@ import { hasLabels } from '../../core/tasks/queries/records.js';
 import { idsOfSource } from '../../core/tasks/source-id.js';
 import type { LabelFilter } from '../../core/tasks/views/list.js';
 import type { EventEnds } from './canary.js';
+import { labelsOfLetters } from './labels.js';
 import { containsText, type LetterFilter, matches, namesOf } from './rules/filter.js';
 import { nameOf, scanQueue } from './scan-queue.js';
 import { type Visit, type WalkOptions, walkQueue } from './walk.js';
@@ -112,12 +114,9 @@ function indexedLabel(labels: LabelFilter = {}): string[] | undefined {
   return name === undefined ? undefined : [labeled(name, value!)];
 }
 
-/** Dead letters that were indexed before 0.8 do not record the labels of their tasks. */
 async function withLabels(tasks: TaskStore, some: readonly DeadLetter[], wanted: LabelFilter): Promise<DeadLetter[]> {
-  const own = await Promise.all(
-    some.map(async ({ labels, task }) => labels ?? (task === undefined ? undefined : (await tasks.find(task))?.labels)),
-  );
-  return some.filter((_, i) => hasLabels(own[i], wanted));
+  const labels = await labelsOfLetters(tasks, some, Object.keys(wanted));
+  return some.filter((_, i) => hasLabels(labels[i], wanted));
 }
 
 async function withText(tasks: TaskStore, some: readonly DeadLetter[], text: string): Promise<DeadLetter[]> {
@@ -233,10 +232,12 @@ export async function discardLetters(
   const { letters, emitter } = deps;
   const settled: MessageKey[] = [];
   let left = limit;
+  let label_digests: string[] | undefined;
   try {
     for await (const page of pagesOf(deps, filter)) {
       const chosen = page.slice(0, left);
       left -= chosen.length;
+      if (settled.length === 0) label_digests = await labelDigestsOf(deps, chosen);
       const was = await letters.settle(chosen.map(keyOf), 'discarded');
       const discarded = chosen.filter((_, i) => was[i]);
       for (const letter of discarded) {
@@ -252,7 +253,7 @@ export async function discardLetters(
     const ids = settled.map(({ id }) => id);
     await addToJournal(deps, {
       action: 'letter.discard',
-      ...journalSubject(ids, { filter }),
+      ...journalSubject(ids, { filter, label_digests }),
       reason,
       outcome: `${ids.length} discarded`,
     });
@@ -264,10 +265,15 @@ export async function discardLetters(
 /** How the journal names the dead letters of one action. */
 export function journalSubject(
   ids: readonly string[],
-  details: { readonly filter: LetterFilter; readonly to?: unknown },
+  details: { readonly filter: LetterFilter; readonly to?: unknown; readonly label_digests: string[] | undefined },
 ): Pick<NewJournalEntry, 'object' | 'details'> {
   const object = ids.length === 1 ? ids[0]! : `${ids.length} letters`;
   return { object, details: { ...details, ids: ids.slice(0, MAX_JOURNAL_IDS) } };
+}
+
+/** What lets a filter by label find an action on these dead letters in the journal. */
+export async function labelDigestsOf({ tasks }: LetterDeps, letters: readonly DeadLetter[]) {
+  return labelDigests(await labelsOfLetters(tasks, letters.slice(0, MAX_JOURNAL_IDS)));
 }
 
 export async function addToJournal(

@@ -40,6 +40,8 @@ export interface PlannedLetter extends Planned {
   /** It is edited, and its input differs from the one with which the task died. */
   readonly isChanged: boolean;
   readonly needsApproval?: boolean;
+  /** Set only for edited dead letters without a task. */
+  readonly edited?: LetterWithBody['edited'];
   /** The queued message. Set only for dead letters without a task. */
   readonly message?: IncomingMessage | undefined;
 }
@@ -163,12 +165,16 @@ function plannerWith(deps: PlannerDeps, read: ReadBodies, agents: readonly Agent
       letters.map(({ task }) => (task === undefined ? undefined : deps.tasks.find(task))),
     );
     const pins = new Map(letters.map(({ id }, i) => [id, pinOf(tasks[i])]));
-    const opened = new Map<string, Pick<PlannedLetter, 'body' | 'isEdited' | 'isChanged' | 'message'> & Inspected>();
+    const opened = new Map<
+      string,
+      Pick<PlannedLetter, 'body' | 'isEdited' | 'isChanged' | 'message' | 'edited'> & Inspected
+    >();
     // Inputs are checked one at a time, because each may have to be loaded from the blob store.
     await read(letters, async ({ letter, body, edited, message }) => {
       opened.set(letter.id, {
         body,
         isEdited: edited !== undefined,
+        edited: letter.task === undefined ? edited : undefined,
         isChanged: changesInput(edited?.edits),
         message,
         ...(await inspect(letter, body, pins.get(letter.id))),
@@ -177,7 +183,7 @@ function plannerWith(deps: PlannerDeps, read: ReadBodies, agents: readonly Agent
     const plans = await Promise.all(
       letters.map(async (letter, i): Promise<PlannedLetter> => {
         const task = tasks[i];
-        const { body, isEdited, isChanged, message, problems, expiredResults } = opened.get(letter.id)!;
+        const { body, isEdited, isChanged, message, edited, problems, expiredResults } = opened.get(letter.id)!;
         const capability = options.to?.capability ?? letter.capability;
         const isUnchanged = !isEdited && capability === letter.capability;
         // Agents register only the schema of the newest version, and a workflow continues on the one that accepted its input.
@@ -203,7 +209,7 @@ function plannerWith(deps: PlannerDeps, read: ReadBodies, agents: readonly Agent
           revives: options.isDryRun === true && task !== undefined ? await revived(task) : undefined,
           now: deps.clock.now(),
         });
-        const planned = { ...plan, letter, task, body, isEdited, isChanged, needsApproval, message };
+        const planned = { ...plan, letter, task, body, isEdited, isChanged, needsApproval, message, edited };
         return options.isDryRun === true ? unlessSuperseded(ancestry, planned, options) : planned;
       }),
     );

@@ -22,6 +22,7 @@ import { GRACE_MS } from '../../core/queue/attempt/grace.js';
 import type { DeadLetter, TreePosition } from '../../core/queue/dead-letters/contract.js';
 import { ownHeaders, subscriptionOf, TASK_SOURCES } from '../../core/queue/dead-letters/letter.js';
 import { positionIn } from '../../core/queue/dead-letters/position.js';
+import { refusalOf } from '../../core/queue/dead-letters/store.js';
 import type { Redrive, RedriveAnswer } from '../../core/queue/dead-letters/task-store.js';
 import { copyOf } from '../../core/queue/deliver/copy.js';
 import {
@@ -47,6 +48,7 @@ import { taskTraceparent } from '../../core/spans.js';
 import { publishedTask, type TaskMessage } from '../../core/tasks/contract.js';
 import type { Ancestry } from '../../core/tasks/replay/ancestry.js';
 import { replayIfWanted } from '../../core/tasks/replay/superseded.js';
+import { pastRefusal } from './changes.js';
 import type { LetterDeps, LetterWithBody } from './find.js';
 import { parametersOf } from './large-input.js';
 import { type Destination, holderText, leavesRelease, type PlannedLetter, type PlanOptions } from './plan.js';
@@ -118,13 +120,15 @@ async function carryOut(
   try {
     if (deed === 'refuse') return refused((refusal ?? 'refused').toUpperCase(), says, planned.isObsolete);
     const body = planned.body!;
-    const act = { ...terms.act, letter: planned.letter.id };
+    const { letter, edited } = planned;
+    const past = letter.death === 0 ? pastRefusal(refusalOf(letter), edited) : undefined;
+    const act = { ...terms.act, letter: letter.id, refusal: past };
     if (deed === 'resend') return await withAct(deps, await resend(deps, planned, body, to), act);
     const result = await (deed === 'redrive'
       ? redrive(deps, planned, to, terms)
       : withAct(deps, await resubmit(deps, planned, body, to), act));
     if (result === 'changed') return result;
-    const root = planned.letter.root ?? splitTaskId(planned.letter.task!).run;
+    const root = letter.root ?? splitTaskId(letter.task!).run;
     const schedule = scheduleOfTask(root);
     // The tree is unfinished again, so the overlap policy of its schedule applies to it.
     if (result.outcome === 'done' && schedule !== undefined) await deps.schedules.track(schedule, root);

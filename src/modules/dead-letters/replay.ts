@@ -19,6 +19,7 @@ import {
   addToJournal,
   journalSubject,
   type LetterDeps,
+  labelDigestsOf,
   type MessageKey,
   messageKeyOf,
   pagesOf,
@@ -32,6 +33,8 @@ import { StartedWork } from './started-work.js';
 import { callerOf, type Judged, withSuperseded } from './superseded.js';
 
 export interface ReplayOptions extends SelectionOptions {
+  /** For the journal: the filter that has selected the ids in `filter`. */
+  readonly selectedBy?: LetterFilter;
   /** Dead letters per second. Default: no limit. */
   readonly rate?: number;
   /** Replay this many of each fingerprint first, and continue only if all of them complete. */
@@ -145,7 +148,9 @@ export class Replay {
     this.#of = chosen.length + this.#refused.length;
     if (chosen.length === 0) return this.#report(this.#of, began);
     const ids = chosen.map(({ id }) => id);
-    const about = { ...journalSubject(ids, { filter: this.#options.filter, to }), reason: force };
+    const filter = this.#options.selectedBy ?? this.#options.filter;
+    const label_digests = await labelDigestsOf(this.#deps, chosen);
+    const about = { ...journalSubject(ids, { filter, to, label_digests }), reason: force };
     // Written first, so that the journal records the actor even if this process is killed.
     await addToJournal(this.#deps, { action: 'letter.replay', ...about, outcome: 'begun' });
     const outcome = await this.#replay(chosen, awaited, Math.min(canary, chosen.length));

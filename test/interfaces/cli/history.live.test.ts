@@ -42,6 +42,11 @@ it('explains a repaired run with one command', async () => {
   expect(await print('runs')).toMatch(/^mon +completed \(1 repair\)/m);
   expect(await muster(['history', 'friday'], environment)).toMatchObject({
     code: 3,
-    err: expect.stringContaining('MUSTER_RETENTION_MS'),
+    err: expect.stringMatching(/MUSTER_RETENTION_MS.* use that id instead of its message id/s),
   });
+  expect(await print('journal', '--label', 'repo=ledger')).toMatch(/letter\.replay .* redriven.* labels repo=ledger/);
+
+  await muster(['erase', 'mon', '--yes'], w.logins.as('manager'));
+  for (const words of [['history'], ['task', 'show']])
+    expect((await muster([...words, 'mon'], environment)).err).toContain('it was erased');
 });

@@ -1,5 +1,6 @@
 // The interface of the dead-letter index, which can be searched without reading a queue. The dead letters themselves
 // are RabbitMQ messages, from which the index can be rebuilt.
+import type { ValueChange } from '../task/acts.js';
 import type { DeadLetter, LetterEdit } from './contract.js';
 
 /**
@@ -24,6 +25,8 @@ export interface EditedBody {
   readonly body: string;
   /** Oldest first. */
   readonly edits: readonly LetterEdit[];
+  /** For a message without a task, which has no history yet: the values that each edit has changed, by its `after`. */
+  readonly changes?: Readonly<Record<string, readonly ValueChange[]>> | undefined;
 }
 
 /** The agent, version and schema with which a task of a capability last completed. */

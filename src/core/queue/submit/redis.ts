@@ -23,6 +23,7 @@ const scripts = {
   addOutOfTurn: loadScript(FOLDER, 'add-out-of-turn'),
   giveUpOrder: loadScript(FOLDER, 'give-up-order'),
   survivorOf: loadReader(FOLDER, 'read-survivor'),
+  wasErased: loadReader(FOLDER, 'read-erased'),
 };
 
 /** The number of concurrent script calls that submit one run. */
@@ -140,6 +141,10 @@ export function redisNewTasks(
 
     async giveUpOrder(id) {
       return readyTasks(await execute(scripts.giveUpOrder, [id]));
+    },
+
+    async wasErased(id) {
+      return (await execute(scripts.wasErased, [id])) === 1;
     },
 
     async survivorOf(id) {

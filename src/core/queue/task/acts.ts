@@ -25,7 +25,9 @@ export interface Act {
     | 'hastened'
     | 'edited'
     | 'replayed'
-    | 'discarded';
+    | 'discarded'
+    | 'paused'
+    | 'resumed';
   readonly by?: string | undefined;
   readonly reason?: string | undefined;
   /** The previous and the new priority, capability or agent. */
@@ -38,6 +40,15 @@ export interface Act {
   readonly among?: number | undefined;
   /** For a replay that has stored the task again: the dead letter. */
   readonly letter?: string | undefined;
+  /** With `letter`, if that was a refused message: what has happened before the task was stored. */
+  readonly refusal?: PastRefusal | undefined;
+}
+
+/** Times are in Unix ms. */
+export interface PastRefusal {
+  readonly at: number;
+  readonly error: { readonly code: string; readonly message: string };
+  readonly edits: readonly (Pick<Act, 'by' | 'reason' | 'changes'> & { readonly at: number })[];
 }
 
 /** A death that a replay, skip or completion has taken back. The record of a task has only its current end. */
@@ -58,8 +69,11 @@ const MAX_REASON = 1000;
 /** The argument of add_act in history.lua. */
 export function actArgument(act: Act | undefined): string {
   if (act === undefined) return '';
-  return JSON.stringify({ ...act, reason: act.reason && clip(redactText(act.reason), MAX_REASON) });
+  return JSON.stringify({ ...act, reason: act.reason && storableText(act.reason) });
 }
+
+/** A reason or a message as an act stores it. */
+export const storableText = (text: string): string => clip(redactText(text), MAX_REASON);
 
 const DECIDED: Partial<Record<Decision['action'], Act['act']>> = {
   'task.approve': 'approved',

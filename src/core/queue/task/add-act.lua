@@ -1,5 +1,5 @@
 #!lua flags=allow-oom
--- Adds an act that changes only the dead letter of a task to the history of that task.
+-- Adds an act to the history of a task whose record the act does not change, such as an edit or a pause.
 --
 -- The arguments of each call (calls.lua): id, JSON of the act
 -- Its reply: "added" | "unknown"

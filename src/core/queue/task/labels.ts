@@ -32,8 +32,11 @@ export type Labeled = Pick<TaskMessage, 'labels' | 'added_labels'>;
 export const addedEntries = ({ labels = {}, added_labels = [] }: Labeled = {}): LabelEntry[] =>
   added_labels.flatMap((name) => (Object.hasOwn(labels, name) ? [[name, labels[name]!] as const] : []));
 
+/** A value may come from an input, so it must not be able to begin a line. */
+const valueText = (value: string): string => (/\p{Cc}/u.test(value) ? JSON.stringify(value) : value);
+
 /** Such as 'customer=Acme phase=draft'. */
 export const labelsText = (labels: Labels = {}): string =>
   Object.entries(labels)
-    .map(([name, value]) => `${name}=${value}`)
+    .map(([name, value]) => `${name}=${valueText(value)}`)
     .join(' ');

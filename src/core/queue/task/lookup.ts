@@ -133,6 +133,8 @@ export interface TaskLookup {
   findTreeTasks(ids: readonly string[], withDetails?: boolean): Promise<readonly TreeTask[]>;
   /** The stored task into which the submission with this id was merged. See SubmitContext.mergeDigest. */
   survivorOf(id: string): Promise<string | undefined>;
+  /** Whether this task or run was erased by its id or its labels. */
+  wasErased(id: string): Promise<boolean>;
   /** Which of these tasks are not stored. */
   missing(ids: readonly string[]): Promise<readonly string[]>;
   /** The message body as stored. */

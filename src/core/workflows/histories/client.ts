@@ -438,6 +438,8 @@ export class Workflows {
     const isResumed = stored.hasTask && stored.isPaused && !isPaused;
     const entries = isResumed ? [JSON.stringify({ kind: 'resume' } satisfies Entry)] : [];
     const written = await this.#write(id, { entries, set: this.#pauseChange(stored, isPaused) });
+    if (stored.hasTask && isPaused !== stored.isPaused)
+      await this.#instance.ports.tasks.addAct(id, { act: isPaused ? 'paused' : 'resumed', by: this.#identity });
     if (isPaused && !stored.isPaused) this.#emitDecision(written, 'paused');
     return written;
   }

@@ -27,7 +27,7 @@ export const exportRun: Route = route({
       'content-disposition': `attachment; filename="${params.run_id}.html"`,
       'content-security-policy': 'sandbox',
     };
-    const stores = scopedReader(storeReader(client.instance), principal.scope);
+    const stores = scopedReader(storeReader(client.instance), principal);
     return {
       status: 200,
       body: await runFile(stores, params.run_id, undefined, projectionFor(principal).hidesErrors),

@@ -70,6 +70,7 @@ const BY_ID = [
   'uniqueHolder',
   'waitOf',
   'wake',
+  'wasErased',
   'watch',
 ] as const;
 /** Methods whose first argument is an object with a task id. */

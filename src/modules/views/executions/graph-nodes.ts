@@ -70,7 +70,7 @@ export class GraphNodes {
   #close(step: StepRecord, to: number): void {
     const { error } = this.#open.get(step)!;
     this.#open.delete(step);
-    addRun(step, { from: step.since!, to, isFailed: error !== undefined });
+    addRun(step, { from: step.since!, to, isFailed: error !== undefined, error });
     step.since = undefined;
     step.pause = undefined;
     step.error = error;

@@ -44,7 +44,7 @@ export async function readHistories(
     const log = cached !== undefined && cached.length <= workflow.entries ? cached : new StepLog();
     await extend(store, workflow.id, log, length);
     cache.set(key, log, bytesOf(log));
-    histories.set(workflow.id, { workflow, steps: log.steps });
+    histories.set(workflow.id, { workflow, steps: log.steps, notes: log.notes });
   };
   for (const some of inBatches(found, CONCURRENCY)) await Promise.all(some.map(read));
   return { histories, isTruncated: left < 0 };
@@ -59,8 +59,8 @@ async function extend(store: WorkflowStore, id: string, log: StepLog, length: nu
   }
 }
 
-function bytesOf({ steps }: StepLog): number {
-  let bytes = LOG_BYTES;
+function bytesOf({ steps, notes }: StepLog): number {
+  let bytes = LOG_BYTES + stringBytes(JSON.stringify(notes));
   for (const step of steps.values()) bytes += STEP_BYTES + stringBytes(JSON.stringify([step, [...step.tasks]]));
   return bytes;
 }

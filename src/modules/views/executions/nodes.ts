@@ -13,11 +13,12 @@ import { causeOf } from './causes.js';
 import type { ExecutionNode, Segment } from './contract.js';
 import { endOf, isCode, refine, type Span, stepSegments, taskSegments } from './segments.js';
 import { stepKind, stepName } from './step-names.js';
-import { newStep, type StepRecord } from './step-record.js';
+import { type Note, newStep, type StepRecord } from './step-record.js';
 
 export interface History {
-  readonly workflow: Pick<StoredWorkflow, 'isHidden' | 'doing' | 'startedAt'>;
+  readonly workflow: Pick<StoredWorkflow, 'isHidden' | 'doing' | 'startedAt' | 'ended'>;
   readonly steps: ReadonlyMap<string, StepRecord>;
+  readonly notes?: readonly Note[];
 }
 
 export interface TaskCosts {

@@ -3,6 +3,18 @@
 import type { RecordedDecision, StepKind, StepRole } from '../../../core/workflows/histories/contract.js';
 import type { Cause } from './causes.js';
 
+/** The position of an entry, and the time at which the store appended it. */
+export interface StoredEntry {
+  readonly number: number;
+  readonly at: number;
+}
+
+/** An entry that is no step: the arrival of an event, or a compensation with the steps that it has undone. */
+export interface Note extends StoredEntry {
+  readonly kind: 'event' | 'undo';
+  readonly names: readonly string[];
+}
+
 /** A stretch in which a step ran or waited. Times are Unix ms. */
 export interface StepRun {
   readonly from: number;
@@ -11,6 +23,16 @@ export interface StepRun {
   readonly isFailed: boolean;
   /** When the next retry of the code is due. */
   readonly retryAt?: number | undefined;
+  /** Its wait entry, if it has one. */
+  readonly start?: StoredEntry | undefined;
+  /** The entry with which the step has ended. */
+  readonly end?: StoredEntry | undefined;
+  /** Set if the step has failed, and is not retried. */
+  readonly error?: Cause | undefined;
+  /** The wait has ended without an answer. */
+  readonly isExpired?: boolean;
+  /** The step was invalidated before it had ended. */
+  readonly isAbandoned?: boolean;
 }
 
 export interface StepRecord {
@@ -30,6 +52,8 @@ export interface StepRecord {
   attempts: number;
   /** When the run in progress began, or will begin. */
   since?: number | undefined;
+  /** The wait entry of that run. */
+  start?: StoredEntry | undefined;
   /** For a node: when it was interrupted, or else when its task last began a wait. */
   pause?: { readonly at: number; readonly isInterrupted: boolean } | undefined;
   /** The tasks that it has started or awaited, with the position of the last entry about each. */
@@ -56,7 +80,8 @@ export const newStep = (name: string, kind: StepRecord['kind']): StepRecord => (
 export const nextAttempt = ({ kind, runs, attempts }: StepRecord): number =>
   kind === 'node' && runs.at(-1)?.isFailed === false ? attempts : attempts + 1;
 
-export function addRun(step: StepRecord, { from, to, isFailed, retryAt }: Omit<StepRun, 'attempt'>): void {
+export function addRun(step: StepRecord, run: Omit<StepRun, 'attempt' | 'start'>): void {
   step.attempts = nextAttempt(step);
-  if (step.runs.push({ from, to, attempt: step.attempts, isFailed, retryAt }) > MAX_RUNS) step.runs.shift();
+  if (step.runs.push({ ...run, attempt: step.attempts, start: step.start }) > MAX_RUNS) step.runs.shift();
+  step.start = undefined;
 }

@@ -4,11 +4,12 @@ import { Labels, readableName } from '../../../integrations/ai/history/model-ste
 import { causeOf } from './causes.js';
 import { GraphNodes } from './graph-nodes.js';
 import { stepName } from './step-names.js';
-import { addRun, newStep, type StepRecord } from './step-record.js';
+import { addRun, type Note, newStep, type StepRecord } from './step-record.js';
 
 export class StepLog {
   /** By name, in the order of their first entries. */
   readonly steps = new Map<string, StepRecord>();
+  readonly notes: Note[] = [];
   /** How many entries were read. */
   length = 0;
   /** The position and time of each end of a step. */
@@ -21,7 +22,7 @@ export class StepLog {
     this.length += 1;
     switch (entry.kind) {
       case 'wait':
-        if ((entry.ended ?? entry.saved) === undefined) this.#wait(entry);
+        if ((entry.ended ?? entry.saved) === undefined) this.#wait(entry, storedAt);
         return;
       case 'retry':
         this.#retry(entry, storedAt);
@@ -29,6 +30,12 @@ export class StepLog {
       case 'repeat':
       case 'undo':
         for (const name of entry.names) invalidate(this.steps.get(name), storedAt);
+        if (entry.kind === 'undo' && entry.error === undefined)
+          this.notes.push({ kind: 'undo', names: entry.names, number: this.length, at: storedAt });
+        return;
+      case 'message':
+        if (entry.to === 'event')
+          this.notes.push({ kind: 'event', names: [entry.topic], number: this.length, at: storedAt });
         return;
       case 'restore':
         this.#restore(entry.to, storedAt, entry.fork_of !== undefined);
@@ -39,7 +46,6 @@ export class StepLog {
       case 'node':
         this.#nodes.add(entry);
         return;
-      case 'message':
       case 'answer':
       case 'final':
       case 'resume':
@@ -69,10 +75,10 @@ export class StepLog {
     const step = this.#named(`#${kind} ${this.length}:${name}`, kind);
     step.began = this.length - 1;
     step.number = this.length;
-    addRun(step, { from: at, to: at, isFailed: false });
+    addRun(step, { from: at, to: at, isFailed: false, end: { number: this.length, at } });
   }
 
-  #wait({ step: name, for: kind, at, target, role, label }: WaitEntry): void {
+  #wait({ step: name, for: kind, at, target, role, label }: WaitEntry, storedAt: number): void {
     const step = this.#named(name, kind);
     this.#labels.read({ name, label });
     step.label = this.#labels.of(name);
@@ -83,6 +89,7 @@ export class StepLog {
       step.since = at;
     }
     step.since ??= at;
+    step.start ??= { number: this.length, at: storedAt };
     step.began ??= this.length - 1;
     step.outcome = undefined;
     step.number = this.length;
@@ -113,11 +120,18 @@ export class StepLog {
     step.began ??= this.#lastEndBefore(to - ms);
     this.#ends.push([this.length, to]);
     step.outcome = outcomeOf(entry);
-    addRun(step, { from: step.since ?? to - ms, to, isFailed: error !== undefined });
+    step.error = error && causeOf(error);
+    addRun(step, {
+      from: step.since ?? to - ms,
+      to,
+      isFailed: error !== undefined,
+      end: { number: this.length, at: storedAt },
+      error: step.error,
+      isExpired: step.outcome === 'expired',
+    });
     step.since = undefined;
     step.number = this.length;
     step.within = within ?? this.#nodes.askerOf(name);
-    step.error = error && causeOf(error);
     if (task !== undefined) step.tasks.set(task, this.length);
   }
 
@@ -144,7 +158,8 @@ function outcomeOf({ kind, decision, output, output_blob, error }: StepEntry): S
 /** A step that has failed keeps its error until it runs again. */
 function invalidate(step: StepRecord | undefined, at: number): void {
   if (step === undefined || step.error !== undefined) return;
-  if (step.since !== undefined) addRun(step, { from: Math.min(step.since, at), to: at, isFailed: false });
+  if (step.since !== undefined)
+    addRun(step, { from: Math.min(step.since, at), to: at, isFailed: false, isAbandoned: true });
   step.since = undefined;
   step.isUndone = true;
 }

@@ -12,7 +12,8 @@ export const historyQuery = z.strictObject({
     description: 'A task, run or workflow, with its descendants. It may also be a message id or idempotency key.',
   }),
   label: many(z.string().max(321).regex(/=/, 'write it as name=value')).meta({
-    description: 'Instead of `id`: all work with this label, as `name=value`. If repeated, all must match.',
+    description:
+      'Instead of `id`: every run or tree in which a task has this label, as `name=value`. If repeated, all must match.',
   }),
   since: timestamp.optional().meta({ description: 'With `label`: only work submitted at or after this time.' }),
   tenant: limitKey.optional().meta({ description: 'Only the work of this tenant.' }),
@@ -22,7 +23,7 @@ export type HistoryQuery = z.output<typeof historyQuery>;
 
 /** Selects the work of `client.history()` by its labels. */
 export interface HistoryFilter {
-  /** The work must have all of them. */
+  /** A run or tree is selected if it, or one of its tasks, has all of them. */
   readonly labels: Readonly<Record<string, string>>;
   /** Only work submitted at or after this time. */
   readonly since?: Date;
@@ -52,6 +53,9 @@ const EVENT_KINDS = [
   'edited',
   'replayed',
   'discarded',
+  'paused',
+  'resumed',
+  'replaced',
 ] as const;
 
 const event = z.strictObject({
@@ -70,7 +74,7 @@ const event = z.strictObject({
     .strictObject({ code: z.string(), message: z.string() })
     .optional()
     .meta({ description: 'The error of the attempts or of the death.' }),
-  by: z.string().optional().meta({ description: 'The person or program that acted.' }),
+  by: z.string().optional().meta({ description: 'The person or program that acted, if the caller may know.' }),
   reason: z.string().optional().meta({ description: 'The reason that they gave, or why the task has ended.' }),
   changes: z
     .array(z.strictObject({ path: z.string(), before: z.string().optional(), after: z.string().optional() }))
@@ -84,7 +88,9 @@ export const history = gives(
   'History',
   z.strictObject({
     events: z.array(event).meta({ description: 'Oldest first.' }),
-    total: z.strictObject({ tasks: z.int(), attempts: z.int(), deaths: z.int(), replays: z.int() }),
+    total: z.strictObject({ tasks: z.int(), attempts: z.int(), deaths: z.int(), replays: z.int() }).meta({
+      description: 'A refused message is no death, and its replay is not counted.',
+    }),
     open: z.array(why.pick({ id: true, reason: true, sentence: true, plain: true, hint: true })).meta({
       description: 'Why work is unfinished or needs a repair, for up to 20 tasks that wait for no other listed task.',
     }),

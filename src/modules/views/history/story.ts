@@ -6,27 +6,33 @@ import { splitTaskId } from '../../../base/names.js';
 import { redactLabels } from '../../../base/telemetry/redact.js';
 import { formatDuration } from '../../../base/time/duration.js';
 import { count } from '../../../base/wording.js';
-import type { TaskLog } from '../../../core/queue/task/acts.js';
-import { labelsText } from '../../../core/queue/task/labels.js';
+import { messageForUser } from '../../../core/data/output/public-errors.js';
+import type { Act, PastRefusal, TaskLog } from '../../../core/queue/task/acts.js';
+import { addedEntries, labelsText, statedLabels } from '../../../core/queue/task/labels.js';
 import type { TreeTask } from '../../../core/queue/task/lookup.js';
 import { isFinal, type PastAttempt, type Run } from '../../../core/tasks/contract.js';
 import { repairsOf } from '../../../core/tasks/rules/attempt-count.js';
 import type { Assembled } from '../executions/assemble.js';
 import { causeOf } from '../executions/causes.js';
 import type { ExecutionNode, Segment } from '../executions/contract.js';
+import type { History } from '../executions/nodes.js';
+import { endOf } from '../executions/segments.js';
 import type { HistoryEvent } from './contract.js';
-import { actText, attemptsText, endText, WAITS } from './text.js';
+import { type Fact, type StepFact, stepFacts } from './steps.js';
+import { actText, attemptsText, endText, shortId, WAITS } from './text.js';
 
-/** An event of one task. `at` is in Unix ms. */
-type Fact = Omit<HistoryEvent, 'at' | 'tasks' | 'name'> & { readonly at: number };
 export type DatedEvent = Fact & Pick<HistoryEvent, 'tasks' | 'name'>;
+type Placed = DatedEvent & StepFact;
+type DatedAct = Act & { readonly at: number };
 
 export interface Story {
   readonly execution: Assembled;
   /** By id, each with its details. */
   readonly tasks: ReadonlyMap<string, TreeTask>;
+  readonly histories: ReadonlyMap<string, History>;
   readonly logs: ReadonlyMap<string, TaskLog>;
   readonly runs: ReadonlyMap<string, Run>;
+  readonly nowMs: number;
 }
 
 /** Shorter waits of a task are ordinary. */
@@ -35,23 +41,89 @@ const MIN_QUEUED_MS = 60_000;
 const MAX_PAST_ATTEMPTS = 20;
 
 /** In no particular order, except that events of the same ms are in the order in which they happened. */
-export function eventsOf({ execution, tasks, logs, runs }: Story): DatedEvent[] {
+export function eventsOf({ execution, tasks, histories, logs, runs, nowMs }: Story): DatedEvent[] {
   const startMs = Date.parse(execution.started_at);
   const stepsOf = Map.groupBy(execution.nodes, (node) => node.task);
-  const submissions: DatedEvent[] = [];
-  const events: DatedEvent[] = [];
-  for (const node of execution.nodes) {
+  /** By task: the events of its subtasks, each with the position of that subtask in its history. */
+  const below = new Map<string, Placed[][]>();
+  /** By task: the events of its compensation. */
+  const undos = new Map<string, DatedEvent[][]>();
+  const openings: DatedEvent[][] = [];
+  const others: DatedEvent[][] = [];
+  // A task is listed after its parent, so its events are complete before those of the parent need them.
+  for (const node of execution.nodes.toReversed()) {
     const task = tasks.get(node.id);
     if (task === undefined) continue;
-    const { run } = splitTaskId(task.path[0] ?? task.id);
-    const about = { tasks: [task.id], name: task.parent === undefined ? task.id : `${run} / ${node.name}` };
-    submissions.push({ ...submission(task, runs.get(run)), ...about });
-    const waits = waitsOf(node, startMs);
-    const steps = (stepsOf.get(task.id) ?? []).flatMap((step) => stepFact(step, startMs) ?? []);
-    for (const fact of [...waits, ...steps, ...factsOf(task, logs.get(task.id) ?? [])])
-      events.push({ ...fact, ...about });
+    const { id, parent } = task;
+    const { run } = splitTaskId(task.path[0] ?? id);
+    const name = parent === undefined ? shortId(id) : `${shortId(run)} / ${node.name}`;
+    const own = <T extends Fact>(fact: T) => ({ ...fact, tasks: [id], name });
+    const log = logs.get(id) ?? [];
+    const history = histories.get(id);
+    const steps = history === undefined ? [] : stepFacts(stepsOf.get(id) ?? [], history, endOf(task, nowMs));
+    const inner = [...steps.map(own), ...(below.get(id) ?? []).flat()];
+    const opening = [...replayOfMessage(task, log), own(submission(task, runs.get(run)))];
+    const facts = [...waitsOf(node, startMs), ...factsOf(task, log)].map(own);
+    const rest = [...interleave(facts, inner), ...(undos.get(id) ?? []).flat()];
+    if (parent === undefined || !tasks.has(parent)) {
+      openings.unshift(opening);
+      others.unshift(rest);
+    } else if (node.kind === 'undo') undos.getOrInsert(parent, []).unshift(rest);
+    else {
+      const position = (node.history?.began ?? Number.MAX_SAFE_INTEGER) + 0.5;
+      below.getOrInsert(parent, []).unshift([...opening, ...rest].map((event) => ({ ...event, position })));
+    }
   }
-  return [...submissions, ...events];
+  return [...openings.flat(), ...others.flat()];
+}
+
+const ENDS: ReadonlySet<Fact['kind']> = new Set(['failed', 'completed', 'died', 'cancelled']);
+
+/** Within one ms, the steps and subtasks of a task follow what has let it run, and precede the end of its attempt. */
+function interleave(facts: readonly DatedEvent[], inner: readonly Placed[]): DatedEvent[] {
+  const sorted = inner
+    .toSorted((a, b) => a.at - b.at || a.position - b.position)
+    .map(({ position: _, ...event }) => event);
+  const events: DatedEvent[] = [];
+  let next = 0;
+  for (const fact of facts) {
+    const isBefore = ({ at }: Fact): boolean => at < fact.at || (at === fact.at && ENDS.has(fact.kind));
+    while (next < sorted.length && isBefore(sorted[next]!)) events.push(sorted[next++]!);
+    events.push(fact);
+  }
+  return [...events, ...sorted.slice(next)];
+}
+
+/** The refusal of a message and its edits. */
+export function refusalFacts({ at, error: thrown, edits }: PastRefusal): Fact[] {
+  const error = causeOf(thrown);
+  // A tenant gets only the code of most errors.
+  const why = error.message === messageForUser(undefined) ? error.code : error.message;
+  return [
+    { at, kind: 'rejected', error, text: `message refused: ${why}` },
+    ...edits.map((edit) => actFact({ ...edit, act: 'edited' })),
+  ];
+}
+
+/** What has happened to a dead letter before its replay stored this task. The first task of a run has that of the run. */
+function replayOfMessage({ id, parent, submittedAt }: TreeTask, log: TaskLog): DatedEvent[] {
+  return log.filter(storesAgain).flatMap((act) => {
+    const { refusal } = act;
+    // The act is added after the task is stored. A task that is older than the refusal was not stored by this replay.
+    const at = (refusal?.at ?? 0) <= submittedAt ? Math.min(act.at, submittedAt) : act.at;
+    const subject = refusal !== undefined && parent === undefined ? splitTaskId(id).run : id;
+    const facts = [...(refusal === undefined ? [] : refusalFacts(refusal)), actFact(act)];
+    return facts.map((fact) => ({ ...fact, at: Math.min(fact.at, at), tasks: [subject], name: shortId(subject) }));
+  });
+}
+
+/** Whether a replay has stored the task again, rather than taken back one of its deaths. */
+export const storesAgain = (entry: TaskLog[number]): entry is DatedAct =>
+  'letter' in entry && entry.letter !== undefined;
+
+function actFact(act: DatedAct): Fact {
+  const { at, act: kind, by, reason, changes } = act;
+  return { at, kind, by, reason, changes: changes && [...changes], text: actText(act) };
 }
 
 /** Sorts the events, and joins those that happened to several tasks of a run in succession. */
@@ -64,20 +136,26 @@ export function inOrder(events: readonly DatedEvent[]): HistoryEvent[] {
     const isSame = last?.kind === event.kind && last.text === event.text && runOf(last) === runOf(event);
     if (isSame && id !== undefined && !last.tasks.includes(id)) {
       last.tasks.push(id);
-      last.name = `${runOf(last)} (${last.tasks.length} tasks)`;
+      last.name = `${shortId(runOf(last))} (${last.tasks.length} tasks)`;
     } else joined.push({ ...event, tasks: [...event.tasks] });
   }
-  return joined.map((event) => ({ ...event, at: new Date(event.at).toISOString() }));
+  // Names and messages may come from an input, which must not be able to fake a line.
+  return joined.map((event) => ({
+    ...event,
+    at: new Date(event.at).toISOString(),
+    text: event.text.replace(/\p{Cc}+/gu, ' '),
+  }));
 }
 
-function submission({ id, submittedAt, capability, parent }: TreeTask, run: Run | undefined): Fact {
+function submission({ id, submittedAt: at, capability, parent }: TreeTask, run: Run | undefined): Fact {
+  if (parent !== undefined) return { at, kind: 'submitted', text: `submitted: ${capability}` };
   const title = run?.name === undefined ? id === run?.id && capability : `'${run.name}'`;
-  const terms = parent === undefined ? [title, labelsText(redactLabels(run?.labels ?? {}))].filter(Boolean) : [];
-  return {
-    at: submittedAt,
-    kind: 'submitted',
-    text: terms.length === 0 ? 'submitted' : `submitted: ${terms.join(', ')}`,
-  };
+  const labels = { ...run, labels: redactLabels(run?.labels ?? {}) };
+  const terms = [title, labelsText(statedLabels(labels.labels, labels.added_labels))].filter(Boolean).join(', ');
+  // Only the latest value of an added label is stored.
+  const added = labelsText(Object.fromEntries(addedEntries(labels)));
+  const wholeId = run === undefined || shortId(run.id) === run.id ? '' : ` as ${run.id}`;
+  return { at, kind: 'submitted', text: `submitted${wholeId}${terms && `: ${terms}`}${added && ` (now ${added})`}` };
 }
 
 /** The waits before its first attempt, and those for a budget. Any other wait is a step. */
@@ -89,26 +167,6 @@ function waitsOf({ segments }: ExecutionNode, startMs: number): Fact[] {
     if (what === undefined || to - from < (kind === 'queued' ? MIN_QUEUED_MS : MIN_WAIT_MS)) return [];
     return { at: startMs + from, kind: 'waited', text: `waited ${formatDuration(to - from)} for ${what}` };
   });
-}
-
-function stepFact(
-  { kind, name, state, segments, attempts, error, outcome }: ExecutionNode,
-  startMs: number,
-): Fact | undefined {
-  const [from, to] = [startMs + segments[0]!.from, startMs + segments.at(-1)!.to];
-  const took = formatDuration(to - from);
-  if (kind === 'restore') return { at: to, kind: 'step', text: name };
-  if (kind === 'checkpoint') return { at: to, kind: 'step', text: `saved the checkpoint '${name}'` };
-  if (kind === 'sleep') return { at: from, kind: 'waited', text: `slept ${took} in '${name}'` };
-  if (kind === 'event' || kind === 'approval' || kind === 'vote' || kind === 'lock') {
-    const end = outcome === 'expired' ? ', until the wait expired' : state === 'suspended' ? ' so far' : '';
-    return { at: from, kind: 'waited', text: `waited ${took} for the ${kind} '${name}'${end}` };
-  }
-  const tries = attempts === undefined ? '' : ` after ${attempts} attempts`;
-  if (state === 'completed') return { at: to, kind: 'step', text: `step '${name}' completed in ${took}${tries}` };
-  if (error === undefined) return undefined;
-  const { code, message } = error;
-  return { at: to, kind: 'step', text: `step '${name}' failed${tries}: ${message}`, error: { code, message } };
 }
 
 /** What may be done to a task while it is dead. A death is stored only when it is taken back, and so after these. */
@@ -160,10 +218,7 @@ function factsOf(task: TreeTask, log: TaskLog): Fact[] {
   for (const entry of log) {
     if (!('act' in entry)) addAttempt(entry);
     else if (entry.act === 'died') addEnd('died', entry.at, entry.outcome.reason, entry.outcome.error);
-    else {
-      const { at, act: kind, by, reason: given, changes } = entry;
-      facts.push({ at, kind, by, reason: given, changes: changes && [...changes], text: actText(entry) });
-    }
+    else if (entry.letter === undefined) facts.push(actFact(entry));
   }
   // Release 0.7 recorded no death that a replay has taken back, and the oldest acts are dropped.
   const untold = repairsOf({ status, reason, deaths }) - facts.filter(({ kind }) => kind === 'died').length;

@@ -36,7 +36,8 @@ export function endText(kind: 'died' | 'cancelled', reason = '', message?: strin
 }
 
 /** Strings that cannot be mistaken for another value need no quotes. */
-const valueText = (json = '(none)'): string => json.replace(/^"(?!true"|false"|null")([a-z][\w./-]*)"$/i, '$1');
+const valueText = (json = '(none)'): string =>
+  json.replace(/^"(?!true"|false"|null")([a-z][\w./-]*|\[redacted\])"$/i, '$1');
 
 const changeText = ({ path, before, after }: ValueChange): string =>
   `${path || 'input'}: ${valueText(before)} -> ${valueText(after)}`;
@@ -54,12 +55,23 @@ export function actText({ act, by, reason, from, to, key, changes = [], among, l
     edited: 'edited',
     replayed: `replayed${letter === undefined ? '' : ` from the dead letter ${letter}`}${to === undefined ? '' : ` to ${to}`}`,
     discarded: 'dead letter discarded',
+    paused: 'paused',
+    resumed: 'resumed',
   }[act];
   const who = by === undefined ? '' : ` by ${by}`;
   const others = among === undefined ? '' : `, as one of ${count(among, 'dead letter')}`;
   const details = [changes.map(changeText).join(', '), reason && shorten(reason)].filter(Boolean).join('; ');
   return `${what}${who}${others}${details && `: ${details}`}`;
 }
+
+/** The line before the open tasks. */
+export function openText({ open, truncated }: History): string {
+  if (open.length > 0) return 'Still open:';
+  return truncated ? 'Some work is omitted, and may be open.' : 'Nothing is open.';
+}
+
+/** Abbreviates the id that an idempotency key has given to a run. */
+export const shortId = (id: string): string => id.replace(/^(key-[0-9a-f]{6})[0-9a-f]{34}/, '$1…');
 
 /** Such as '4 tasks, 8 attempts, 2 deaths, 2 replays'. */
 export function totalText({ total: { tasks, attempts, deaths, replays } }: History): string {

@@ -2,7 +2,7 @@
 import { agent, capability, workflow } from 'muster';
 import { scopedReader } from '../../../../src/app/scoped-reader.js';
 import { storeReader } from '../../../../src/app/stores.js';
-import type { Scope } from '../../../../src/core/access/contract.js';
+import type { Role, Scope } from '../../../../src/core/access/contract.js';
 import { extentText } from '../../../../src/core/journal/extent.js';
 import { lastEntries } from '../../../../src/core/journal/search.js';
 import { attemptColumn } from '../../../../src/core/tasks/rules/attempt-count.js';
@@ -12,13 +12,22 @@ import { listStoredRuns } from '../../../../src/interfaces/operations/runs.js';
 import { changesBetween } from '../../../../src/modules/dead-letters/changes.js';
 import { DeadLetters } from '../../../../src/modules/dead-letters/dead-letters.js';
 import { historyQuery } from '../../../../src/modules/views/history/contract.js';
-import { delay, HOUR, offer, start, useManualWorld, world } from '../../../core/worker/manual-workflows.js';
+import {
+  delay,
+  final,
+  HOUR,
+  offer,
+  replay,
+  start,
+  useManualWorld,
+  world,
+} from '../../../core/worker/manual-workflows.js';
 
 useManualWorld();
 
 const stores = () => storeReader(world.client.instance);
-const ask = (query: object, scope?: Scope) =>
-  world.until(showHistory.run(scopedReader(stores(), scope), historyQuery.parse(query)));
+const ask = (query: object, scope?: Scope, role: Role = 'operator') =>
+  world.until(showHistory.run(scopedReader(stores(), { scope, roles: [role] }), historyQuery.parse(query)));
 const linesOf = async (id: string) => (await ask({ id })).events.map(({ text }) => text);
 const lettersOf = (actor: string) => world.until(DeadLetters.of(world.client.instance, actor));
 const retrying = (max_attempts: number) =>
@@ -97,6 +106,75 @@ it('finds the bulk actions on a task in the journal, with their filters and with
   expect(JSON.stringify(entries)).not.toContain('trunk');
 });
 
+it('finds the actions on dead letters in the journal by label', async () => {
+  await failTwoRuns();
+  await repairAll();
+  const find = (filter: object) => world.until(lastEntries(stores().journal, filter, 50));
+  const entries = await find({ labels: { repo: 'ledger' } });
+  expect(entries).toHaveLength(6);
+  expect(entries).toEqual(await find({ object: 'mon-ledger.pr' }));
+  expect(await find({ labels: { repo: null } })).toHaveLength(7);
+  expect(await find({ labels: { repo: 'shop' } })).toEqual([]);
+  expect(JSON.stringify(entries)).not.toContain('web');
+});
+
+describe('a label that only some tasks of a run have', () => {
+  const scan = capability('scan', { labelFields: ['repo', 'team'] }).handle(() => null);
+  async function run(id: string, ...tasks: object[]): Promise<void> {
+    const first = { key: 'scan', capability: 'scan', parameters: { repo: id } };
+    await world.client.run({ id, tasks: [first, ...tasks] as never });
+    await world.advance(HOUR);
+  }
+  const failing = { key: 'pr', capability: 'open-pr', parameters: { base: 'main' }, after: ['scan'] };
+  beforeEach(() => offer(scan, pr));
+
+  it('selects the whole run, and its dead letters', async () => {
+    await run('ledger', failing, { key: 'own', capability: 'scan', parameters: { team: 'web' } });
+    await run('docs', failing);
+    for (const label of ['repo=ledger', ['repo=ledger', 'team=web']])
+      expect(await ask({ label })).toMatchObject({ total: { tasks: 3 }, open: [{ id: 'ledger.pr' }] });
+    const letters = await world.until((await lettersOf('ann')).select({ labels: { repo: 'ledger' } }));
+    expect(letters).toMatchObject([{ task: 'ledger.pr' }]);
+  });
+
+  it('selects no other dead letter of a run whose tasks disagree on it', async () => {
+    await run('ledger', failing, { key: 'other', capability: 'scan', parameters: { repo: 'docs' } });
+    expect(await world.until((await lettersOf('ann')).select({ labels: { repo: 'ledger' } }))).toEqual([]);
+  });
+
+  it('does not say that nothing is open if tasks are omitted', async () => {
+    await run('ledger', failing);
+    const lines = historyText(await ask({ label: 'repo=ledger', limit: 1 }));
+    expect(lines.at(-1)).toBe('1 task, 1 attempt. Some work is omitted, and may be open.');
+  });
+
+  it('is shown as the current value, on one line', async () => {
+    const id = await start('scan', { repo: 'a\n09:00:00  approved' });
+    expect((await linesOf(id))[0]).toBe('submitted: scan (now repo="a\\n09:00:00  approved")');
+  });
+});
+
+it.each<[string, Role, Scope | undefined, string]>([
+  ['a viewer', 'viewer', undefined, 'approved'],
+  ['an agent', 'agent', undefined, 'approved'],
+  ["a tenant's agent", 'agent', { tenants: ['acme'] }, 'approved'],
+  ["a tenant's operator", 'operator', { tenants: ['acme'] }, 'approved by bob: fine'],
+])('shows %s nothing that only the journal has', async (_, role, scope, approval) => {
+  await offer(pr);
+  const id = await start('open-pr', { base: 'main' }, { tenant: 'acme', requiresApproval: true });
+  await world.until(world.client.approve(id, { by: 'bob', note: 'fine' }));
+  await world.advance(HOUR);
+  const letters = await lettersOf('ann');
+  await world.until(letters.edit(await world.until(letters.show(id)), { base: 'trunk' }));
+  await world.until(letters.discard({ task: id }, 'archived'));
+  const { events } = await ask({ id }, scope, role);
+  const acts = events.filter(({ kind }) => ['approved', 'edited', 'discarded'].includes(kind));
+  expect(acts.map(({ text }) => text)).toEqual([approval, 'edited', 'dead letter discarded']);
+  expect(JSON.stringify(events)).not.toMatch(
+    approval === 'approved' ? /ann|bob|fine|trunk|archived/ : /ann|trunk|archived/,
+  );
+});
+
 it('stores no secret with an edit', () => {
   const before = { url: 'https://ann:old@forge.test', auth: { api_key: { live: 'old' } }, tags: ['a'] };
   const after = { url: 'https://ann:new@forge.test', auth: { api_key: { live: 'new' } }, tags: ['a', 'b'] };
@@ -135,6 +213,113 @@ it('includes a refused message in the history of its label', async () => {
   });
 });
 
+it('keeps the refusal and the edit of a message after its replay', async () => {
+  await offer(pr);
+  const [, merge] = night('ledger', 'acme').tasks;
+  const valid = { ...night('ledger'), tasks: ['a', 'b'].map((key) => ({ ...merge, key, after: [] })) };
+  world.channel().publish('muster.submit', 'run', Buffer.from(JSON.stringify({ ...valid, priority: 'soon' })));
+  await world.advance(10_000);
+  const letters = await lettersOf('ann');
+  const opened = await world.until(letters.show('mon-ledger'));
+  await world.until(letters.edit(opened, { ...valid, priority: 'P1' }));
+  const before = [expect.stringMatching(/^message refused: .*priority/), 'edited by ann: priority: soon -> P1'];
+  expect(await linesOf('mon-ledger')).toEqual(before);
+  await world.advance(10_000);
+  await world.until(letters.replay({ filter: { ids: [opened.letter.id] } }));
+  await world.advance(10_000);
+  const { events, total } = await ask({ label: 'repo=ledger' });
+  const replayed = `replayed from the dead letter ${opened.letter.id} by ann`;
+  expect(events.slice(0, 3)).toMatchObject([...before, replayed].map((text) => ({ name: 'mon-ledger', text })));
+  expect(events.slice(3).map(({ kind }) => kind)).toEqual(['submitted', 'completed']);
+  expect(total.replays).toBe((await world.client.runState('mon-ledger'))!.repairs ?? 0);
+  const ofTenant = await ask({ id: 'mon-ledger' }, { tenants: ['acme'] }, 'viewer');
+  expect(ofTenant.events.slice(0, 2).map(({ text }) => text)).toEqual(['message refused: INVALID_INPUT', 'edited']);
+});
+
+it('keeps the first pass of a workflow that is undone and replayed', async () => {
+  let isDeclined = true;
+  const saga = workflow('saga', async (_, flow) => {
+    await flow.step('book', () => delay(50), { undo: () => delay(10) });
+    await flow.step('pay', () => (isDeclined ? Promise.reject(final('declined')) : delay(20)));
+  });
+  await offer(saga);
+  const id = await start('saga');
+  const first = [
+    'submitted: saga',
+    "step 'book' completed in 50 ms",
+    "step 'pay' failed: declined",
+    'attempt 1 failed: declined',
+    'died: its error is not retried',
+    "undid 'book'",
+    'completed in 10 ms',
+  ];
+  expect(await linesOf(id)).toEqual(first);
+  isDeclined = false;
+  await replay(id);
+  await world.advance(5000);
+  expect(await linesOf(id)).toEqual([
+    ...first,
+    expect.stringMatching(/^replayed by /),
+    "step 'book' completed in 50 ms",
+    "step 'pay' completed in 20 ms",
+    expect.stringMatching(/^attempt 2 completed/),
+  ]);
+  expect((await ask({ id: await start('saga') })).total).toMatchObject({ tasks: 1, attempts: 1 });
+});
+
+it("orders the steps of a workflow although its agent's estimate of the time is late", async () => {
+  const { clock } = world;
+  const monotonic = clock.monotonic.bind(clock);
+  const late = workflow('late', async (_, flow) => {
+    await flow.step('book', () => void jest.spyOn(clock, 'monotonic').mockImplementation(() => monotonic() + 500));
+    await flow.task('announce', 'open-pr', { base: 'trunk' });
+    await flow.step('pay', () => delay(20));
+  });
+  await offer(late, pr);
+  expect((await linesOf(await start('late'))).map((line) => line.replace(/ in .*/, ''))).toEqual([
+    'submitted: late',
+    "step 'book' completed",
+    'submitted: open-pr',
+    'completed',
+    "step 'pay' completed",
+    'completed',
+  ]);
+});
+
+it('tells the pause of a workflow, and the arrival of its event', async () => {
+  await offer(
+    workflow('order', async (_, flow) => {
+      await flow.event('paid');
+      await flow.step('ship', () => null);
+    }),
+  );
+  const id = await start('order');
+  const { workflows, identity } = world.client;
+  for (const act of [() => workflows.pause(id), () => workflows.send(id, 'paid'), () => workflows.resume(id)]) {
+    await world.until<unknown>(act());
+    await world.advance(60_000);
+  }
+  expect((await linesOf(id)).slice(2)).toEqual([
+    `paused by ${identity}`,
+    "received the event 'paid'",
+    `resumed by ${identity}`,
+    "step 'ship' completed in 0 ms",
+    'completed',
+  ]);
+});
+
+it('names the run that has replaced a failed one', async () => {
+  await offer(pr);
+  for (const id of ['mon', 'tue']) {
+    await world.client.run({ ...night('ledger'), id, unique: { key: 'ledger', replace: true } });
+    await world.advance(HOUR);
+  }
+  const { events, open } = await ask({ id: 'mon' });
+  const at = (await world.client.runState('tue'))!.submitted_at;
+  expect(events.at(-1)).toMatchObject({ at, kind: 'replaced', name: 'mon', text: 'replaced by the run tue' });
+  expect(open).toEqual([]);
+});
+
 it('tells the steps, waits and decisions of a workflow, which it finds by its idempotency key', async () => {
   const release = workflow('release', async (_, flow) => {
     await flow.step('build', () => delay(2000));
@@ -148,15 +333,16 @@ it('tells the steps, waits and decisions of a workflow, which it finds by its id
   await world.until(world.client.approve(id, { by: 'bob', note: 'fine' }));
   await world.advance(5000);
   const expected = [
-    'submitted: release',
+    `submitted as ${id}: release`,
     "step 'build' completed in 2.0 s",
     "waited 1 h for the approval 'ship'",
     "'ship' approved by bob: fine",
-    'submitted',
+    'submitted: open-pr',
     'completed in 0 ms',
     'completed',
   ];
-  expect((await linesOf('2027/001')).toSorted()).toEqual(expected.toSorted());
+  expect(await linesOf('2027/001')).toEqual(expected);
+  expect((await ask({ id })).events.at(-1)!.name).toBe(`${id.slice(0, 10)}…`);
   const listed = await world.until(listStoredRuns.run(stores(), { source_id: '2027/001', limit: 10 }));
   expect(listed.items).toMatchObject([{ id }]);
 });

@@ -1,12 +1,19 @@
 // Compares the history of a random run with a ledger that its handlers and its operator have kept.
-import { capability } from 'muster';
+import { capability, workflow } from 'muster';
 import { storeReader } from '../../../../src/app/stores.js';
 import { isFinal, type Task } from '../../../../src/core/tasks/contract.js';
 import { Chance } from '../../../../src/interfaces/testing/index.js';
 import { DeadLetters } from '../../../../src/modules/dead-letters/dead-letters.js';
 import { readExecution } from '../../../../src/modules/views/executions/read.js';
 import type { HistoryEvent } from '../../../../src/modules/views/history/contract.js';
-import { final, offer, useManualWorld, world } from '../../../core/worker/manual-workflows.js';
+import {
+  final,
+  offer,
+  replay as replayTask,
+  start,
+  useManualWorld,
+  world,
+} from '../../../core/worker/manual-workflows.js';
 import { caseCount, testSeeds } from '../../../support/seeds.js';
 
 useManualWorld();
@@ -34,7 +41,11 @@ it.each(testSeeds(caseCount(30)))('tells what has happened, with seed %d', async
   const countOf = (id: string, pattern: RegExp) => ledger.get(id)!.filter((line) => pattern.test(line)).length;
   const asked = new Set<string>();
 
-  const work = capability('work', { retry: { max_attempts: MAX_ATTEMPTS, base_ms: 10 }, breaker: false });
+  const work = capability('work', {
+    retry: { max_attempts: MAX_ATTEMPTS, base_ms: 10 },
+    breaker: false,
+    labelFields: ['repo'],
+  });
   await offer(
     work.handle(async (input, { id, approval }) => {
       if ((input as { asks: boolean }).asks && !asked.has(id)) {
@@ -54,10 +65,12 @@ it.each(testSeeds(caseCount(30)))('tells what has happened, with seed %d', async
   const tasks = KEYS.map((key) => ({
     key,
     capability: 'work',
-    parameters: { version: 0, asks: chance.next() < 0.3 },
+    parameters: { version: 0, asks: chance.next() < 0.3, ...(key === 'a' && { repo: 'ledger' }) },
     constraints: { requires_approval: chance.next() < 0.4 },
   }));
-  await client.run({ id: 'night', labels: { repo: 'ledger' }, tasks });
+  // Only one task has the label, which it gets once the manager knows the capability.
+  await world.advance(10_000);
+  await client.run({ id: 'night', tasks });
   const letters = await world.until(DeadLetters.of(client.instance, 'ann'));
   const read = () => world.until(client.tasks({ run: 'night' }));
   let repairs = 0;
@@ -105,7 +118,7 @@ it.each(testSeeds(caseCount(30)))('tells what has happened, with seed %d', async
     if (task === undefined) break;
     const ofDead = [
       () => replay([task], { task: task.id }),
-      () => replay(dead, { run: 'night' }),
+      () => replay(dead, { labels: { repo: 'ledger' } }),
       () => edit(task),
       () => edit(task),
       () => skip(task),
@@ -121,8 +134,7 @@ it.each(testSeeds(caseCount(30)))('tells what has happened, with seed %d', async
   expect(told).toEqual([...ledger.values()]);
   const times = history.events.map(({ at }) => at);
   expect(times).toEqual(times.toSorted());
-  const { open: _, ...byLabel } = (await world.until(client.history({ labels: { repo: 'ledger' } })))!;
-  expect(history).toMatchObject(byLabel);
+  expect(await world.until(client.history({ labels: { repo: 'ledger' } }))).toEqual(history);
 
   const stored = await read();
   const isOpen = ({ status }: Task) => status === 'dead' || !isFinal(status);
@@ -142,4 +154,43 @@ it.each(testSeeds(caseCount(30)))('tells what has happened, with seed %d', async
   const { nodes } = (await world.until(readExecution(storeReader(client.instance), 'night')))!;
   for (const id of ledger.keys())
     expect(nodes.find((node) => node.id === id)!.attempts ?? 1).toBe(Math.max(1, countOf(id, /^attempt/)));
+});
+
+it.each(testSeeds(caseCount(20)))('tells each pass of a workflow in its order, with seed %d', async (seed) => {
+  const chance = new Chance(seed);
+  const ledger: string[] = [];
+  const write = (line: string): void => void ledger.push(line);
+  const steps = KEYS.map((name) => ({ name, isTask: chance.next() < 0.3, canUndo: chance.next() < 0.5 }));
+  const echo = capability('echo').handle(() => write('subtask'));
+  const saga = workflow(
+    'saga',
+    async (_, flow) => {
+      for (const { name, isTask, canUndo } of steps) {
+        const code = (): void => {
+          const fails = chance.next() < 0.3;
+          write(`step '${name}' ${fails ? 'failed' : 'completed'}`);
+          if (fails) throw final('wrong');
+        };
+        if (isTask) await flow.task(name, 'echo', {});
+        else await flow.step(name, code, canUndo ? { undo: () => write(`undid '${name}'`) } : {});
+      }
+    },
+    { renewKeys: true },
+  );
+  await offer(saga, echo);
+  const id = await start('saga');
+  let earlier: readonly HistoryEvent[] = [];
+  for (let round = 0; round < ROUNDS; round++) {
+    const { events, open } = (await world.until(world.client.history(id)))!;
+    expect(events.slice(0, earlier.length)).toEqual(earlier);
+    const told = events.flatMap(({ text }) => {
+      if (text.startsWith('undid')) return text.match(/'\w'/g)!.map((name) => `undid ${name}`);
+      return text === 'submitted: echo' ? 'subtask' : (/^step '\w' \w+/.exec(text) ?? []);
+    });
+    expect(told).toEqual(ledger);
+    if (open.length === 0) break;
+    earlier = events;
+    await replayTask(id);
+    await world.advance(5000);
+  }
 });

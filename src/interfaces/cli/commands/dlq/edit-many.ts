@@ -35,6 +35,7 @@ export async function dlqEditMany(
       ? await deadLetters.replay({
           ...pacing,
           filter: { ids: ready },
+          selectedBy: filter,
           isPreselected: (filter.ids ?? filter.task) === undefined,
           force,
           signal,

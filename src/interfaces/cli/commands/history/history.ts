@@ -3,7 +3,7 @@ import { TASK_ID_PATTERN } from '../../../../base/names.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { pendingTasksOf } from '../../../../modules/database/outbox/state.js';
 import type { History, HistoryEvent } from '../../../../modules/views/history/contract.js';
-import { totalText } from '../../../../modules/views/history/text.js';
+import { openText, totalText } from '../../../../modules/views/history/text.js';
 import { showHistory } from '../../../operations/history.js';
 import { checked } from '../../../operations/operation.js';
 import { readPastTime } from '../../input/option-values.js';
@@ -22,7 +22,7 @@ export async function history(output: Output, [id]: Args, options: Options): Pro
     if (id !== undefined && TASK_ID_PATTERN.test(id)) await pendingTasksOf(stores).awaitAll([id]);
     const found = await showHistory.run(stores, query);
     output.redactedResult(found, (shown) =>
-      shown.events.length === 0 ? 'No work has these labels.' : historyText(shown),
+      shown.events.length === 0 && !shown.truncated ? 'No work has these labels.' : historyText(shown),
     );
     if (found.truncated) output.note('Some tasks or events are omitted. Raise --limit, or name a single task.');
     if (id !== undefined) return;
@@ -33,7 +33,7 @@ export async function history(output: Output, [id]: Args, options: Options): Pro
 
 export function historyText(shown: History): string[] {
   const { events, open } = shown;
-  const width = Math.min(MAX_NAME_WIDTH, Math.max(...events.map(({ name }) => name.length)));
+  const width = Math.min(MAX_NAME_WIDTH, Math.max(0, ...events.map(({ name }) => name.length)));
   const day = new Intl.DateTimeFormat('en-GB', { dateStyle: 'full' });
   const time = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });
   const line = (event: HistoryEvent): string =>
@@ -45,7 +45,7 @@ export function historyText(shown: History): string[] {
       ...some.map(line),
       '',
     ]),
-    `${totalText(shown)}. ${open.length === 0 ? 'Nothing is open.' : paint.bold('Still open:')}`,
+    `${totalText(shown)}. ${open.length === 0 ? openText(shown) : paint.bold(openText(shown))}`,
     ...open.map(
       ({ id, sentence, hint = '' }) => `  ${id}: ${sentence}${sentence.includes(hint) ? '' : ` Next: ${hint}`}`,
     ),

@@ -89,7 +89,7 @@ function summaryOf(decision: JournalEntry): Details {
 }
 
 /** The changed fields, such as 'concurrency 5 -> 10', or other details. May be truncated; --json prints everything. */
-function changeText({ before, after, changes, actor_label: _, ...rest }: Details): string {
+function changeText({ before, after, changes, actor_label: _, label_digests: __, ...rest }: Details): string {
   // The edit of a dead letter records two digests.
   const fieldsOf = (state: unknown) => (typeof state === 'string' ? { body: state } : (state as Details | undefined));
   const [old = {}, now = {}]: (Details | undefined)[] = [before, after].map(fieldsOf);

@@ -19,7 +19,7 @@ import { FIXED_OUTCOME } from '../../../../core/queue/task/rules/reserved-keys.j
 import { chainText } from '../../../../core/queue/task/untrusted/rules.js';
 import type { GivenApproval } from '../../../../core/tasks/approvals/contract.js';
 import type { PastAttempt, Task } from '../../../../core/tasks/contract.js';
-import { findRefusal, refusedOutcome } from '../../../../core/tasks/refusals.js';
+import { findRefusal, refusedOutcome, taskErased } from '../../../../core/tasks/refusals.js';
 import {
   attemptColumn,
   attemptsBegun,
@@ -161,6 +161,7 @@ export async function taskShow(output: Output, [word]: Args, options: Options): 
     if ((await stores.tasks.findRun(id)) === undefined) {
       const refusal = await findRefusal(stores.letters, id);
       if (refusal !== undefined) return showRefusal(output, id, refusal);
+      if (await stores.tasks.wasErased(id)) throw taskErased(id);
       if ((await stores.tasks.waitlists()).size > 0)
         output.note(`A cap may keep this task in RabbitMQ. To check, run 'muster task cancel --id ${id} --dry-run'.`);
     }
