@@ -1,5 +1,6 @@
 // Every decision is one journal entry, with its question and its customer, however it was made.
 import { type Client, capability, type RunningAgent, workflow } from 'muster';
+import { labelDigests } from '../../../src/core/journal/label-digests.js';
 import { lastEntries } from '../../../src/core/journal/search.js';
 import type { JournalFilter } from '../../../src/core/journal/store.js';
 import { eventually } from '../../support/eventually.js';
@@ -81,6 +82,14 @@ export function testDecisions(open: () => Promise<DecisionWorld>): void {
     expect(await entries({ labels: { customer: 'Acme' }, actor: 'a*' })).toEqual([all[1]]);
     expect(await entries({ labels: { customer: null } })).toEqual(all.slice(0, 3));
     expect(await entries({ tenant: 'acme', until: 1 })).toEqual([]);
+  });
+
+  it('finds an action on dead letters by the label of any of them', async () => {
+    const details = { label_digests: labelDigests([{ customer: 'Acme' }, { customer: 'Globex' }]) };
+    const entry = { actor: 'al', action: 'letter.replay', object: '2 letters', outcome: 'done', details };
+    await world.client.instance.ports.journal.append(entry);
+    expect(await entries({ labels: { customer: 'Globex' } })).toMatchObject([entry]);
+    expect(await entries({ labels: { customer: 'Initech' } })).toEqual([]);
   });
 
   it("records an operator's request once, and no request of an application", async () => {

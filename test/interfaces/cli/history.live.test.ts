@@ -2,7 +2,7 @@
 import { capability } from '../../../src/index.js';
 import { DeployedWorld } from '../../support/deployed-world.js';
 import { eventually } from '../../support/eventually.js';
-import { muster } from './terminal.js';
+import { environmentOf, muster } from './terminal.js';
 
 jest.setTimeout(90_000);
 
@@ -46,7 +46,7 @@ it('explains a repaired run with one command', async () => {
   });
   expect(await print('journal', '--label', 'repo=ledger')).toMatch(/letter\.replay .* redriven.* labels repo=ledger/);
 
-  await muster(['erase', 'mon', '--yes'], w.logins.as('manager'));
+  await muster(['erase', 'mon', '--yes'], environmentOf(w.admin));
   for (const words of [['history'], ['task', 'show']])
     expect((await muster([...words, 'mon'], environment)).err).toContain('it was erased');
 });
