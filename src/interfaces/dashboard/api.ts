@@ -1,7 +1,9 @@
 // Calls the HTTP API with the signed-in user's key.
+
 import { signal } from '@preact/signals';
-import type { CallerInfo } from '../../core/access/contract.js';
+import type { CallerInfo, Role } from '../../core/access/contract.js';
 import { saved } from './saved.js';
+import { refusalText } from './sign-in/refusal.js';
 
 /** An error response from the API, or a failure to reach it. The message is shown to the user. */
 export class Problem extends Error {
@@ -34,8 +36,14 @@ export const caller = signal<CallerInfo | undefined>(undefined);
 /** How other programs reach this API. */
 export const thisApi = () => ({ origin: location.origin, needsKey: key.value !== undefined });
 
-/** Whether the user may change anything. An exported file has no user. */
-export const mayOperate = (): boolean => caller.value?.role === 'operator' || caller.value?.role === 'admin';
+/** Each role includes those before it. The dashboard cannot import this list, whose module loads zod. */
+const RANKS: Readonly<Record<Role, number>> = { guest: 0, viewer: 1, agent: 2, operator: 3, admin: 4 };
+
+/** An exported file has no user, and so no role. */
+export const hasRole = (role: Role): boolean => caller.value !== undefined && RANKS[caller.value.role] >= RANKS[role];
+
+/** Whether the user may change anything. */
+export const mayOperate = (): boolean => hasRole('operator');
 
 export function signIn(given: string): void {
   storage?.setItem(STORED, given);
@@ -47,7 +55,7 @@ export function signIn(given: string): void {
 export function requireSignIn(reason: string): void {
   // The next credentials may have another scope.
   caller.value = undefined;
-  signInReason.value ??= key.value === undefined ? 'This installation requires you to sign in.' : reason;
+  signInReason.value ??= key.value === undefined ? 'This installation requires you to sign in.' : refusalText(reason);
 }
 
 export function signOut(): void {
@@ -63,6 +71,9 @@ export async function get<T>(path: string): Promise<T> {
   throw new Problem(404, 'NOT_SAVED', 'This is not included in the exported file.');
 }
 
+/** Without a response, or after a timeout or an error of the server or a proxy, a request may have had its effect. */
+export const isUncertain = (status: number): boolean => status === 0 || status === 408 || status >= 500;
+
 /** The idempotency keys of the requests whose outcome is unknown. The same request gets the same key until it is known. */
 const unanswered = new Map<string, string>();
 
@@ -74,8 +85,7 @@ export async function call<T>(method: string, path: string, body?: unknown): Pro
     unanswered.set(request, crypto.getRandomValues(new Uint32Array(4)).join('-'));
   const response = await send(method, path, body, unanswered.get(request));
   const text = await response.text().catch(() => Promise.reject(unreachable(method)));
-  // After a timeout or an error of the server or a proxy, the request may have had its effect.
-  if (response.status < 500 && response.status !== 408) unanswered.delete(request);
+  if (!isUncertain(response.status)) unanswered.delete(request);
   if (response.ok) return (text === '' ? undefined : JSON.parse(text)) as T;
   const problem = readProblem(response.status, text);
   if (problem.status === 401) requireSignIn(problem.message);

@@ -1,10 +1,13 @@
 // Shared components: state icons, times, buttons, dialogs, code boxes and tables.
+
 import { signal } from '@preact/signals';
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { API_UNREACHABLE, call, caller, mayOperate } from './api.js';
+import type { Role } from '../../core/access/contract.js';
+import { API_UNREACHABLE, call, hasRole } from './api.js';
 import { ago, duration, type Mark as Kind } from './format.js';
 import type { Loaded } from './load.js';
+import { type Result, report } from './result.js';
 import { saved } from './saved.js';
 import type { Page } from './types.js';
 
@@ -102,22 +105,25 @@ interface ActionProps {
   readonly confirm?: string;
   /** The key that focuses this button. Enter then presses it. */
   readonly shortcut?: string;
-  /** Available to every role. Otherwise the action requires the operator role. */
-  readonly forAll?: boolean;
+  /** The button is offered only to users with this role. Default: operator. */
+  readonly needs?: Role;
 }
 
 /** After the first click of a double click, another button or a dialog may have moved under the pointer. */
 const isRepeatedClick = ({ detail }: MouseEvent): boolean => detail > 1;
 
-export function Action({ label, run, main = false, confirm, shortcut, forAll = false }: ActionProps) {
+export function Action({ label, run, main = false, confirm, shortcut, needs = 'operator' }: ActionProps) {
   const [state, setState] = useState<{ readonly isBusy?: boolean; readonly problem?: string }>({});
-  if (saved !== undefined) return null;
-  const role = caller.value?.role;
-  const isForbidden = !forAll && role !== undefined && !mayOperate();
-  const refusal = isForbidden ? `This requires the operator role, and your role is ${role}.` : undefined;
+  // An error describes the input as it was.
+  useEffect(() => {
+    if (state.problem === undefined) return;
+    const clear = (): void => setState({});
+    addEventListener('input', clear);
+    return () => removeEventListener('input', clear);
+  }, [state.problem]);
+  if (!hasRole(needs)) return null;
   const press = async (event: MouseEvent): Promise<void> => {
     if (state.isBusy || isRepeatedClick(event)) return;
-    if (refusal !== undefined) return setState({ problem: refusal });
     if (confirm !== undefined && !(await confirmed(confirm, label.replace(/…$/, '')))) return;
     setState({ isBusy: true });
     const problem = await run().then(
@@ -129,11 +135,11 @@ export function Action({ label, run, main = false, confirm, shortcut, forAll = f
   return (
     <span class="action">
       <button
-        type="button"
+        // Enter in a field of a form presses its main button.
+        type={main ? 'submit' : 'button'}
         class={main ? 'main' : ''}
-        // Not `disabled`, which would drop the focus and hide the reason from keyboard users.
-        aria-disabled={isForbidden || state.isBusy}
-        title={refusal}
+        // Not `disabled`, which would drop the focus.
+        aria-disabled={state.isBusy}
         data-key={shortcut}
         onClick={press}
       >
@@ -149,8 +155,6 @@ interface PromptOptions {
   readonly kind?: 'line' | 'json' | 'sure';
   /** The label of the confirm button. */
   readonly ok?: string;
-  /** The label of the other button. */
-  readonly dismiss?: string;
   /** Returns what is wrong with the typed text. */
   readonly check?: (text: string) => string | undefined;
 }
@@ -173,7 +177,10 @@ export const ask = (text: string, asking: PromptOptions = {}): Promise<string | 
   });
 
 export const confirmed = async (text: string, ok: string): Promise<boolean> =>
-  (await ask(text, { kind: 'sure', ok, dismiss: 'Back' })) !== undefined;
+  (await ask(text, { kind: 'sure', ok })) !== undefined;
+
+// A question is about the screen that asked it.
+addEventListener('popstate', () => question.value?.answer());
 
 export function Question() {
   const [problem, setProblem] = useState<string | undefined>(undefined);
@@ -184,7 +191,7 @@ export function Question() {
     if (asked !== undefined && dialog.current?.open === false) dialog.current.showModal();
   }, [asked]);
   if (asked === undefined) return null;
-  const { text, kind = 'line', ok = 'OK', dismiss = 'Cancel', check } = asked;
+  const { text, kind = 'line', ok = 'OK', check } = asked;
   const finish = (given?: string): void => {
     // Returns the focus to the button that opened the dialog.
     dialog.current?.close();
@@ -193,9 +200,10 @@ export function Question() {
   const submit = (event: SubmitEvent): void => {
     event.preventDefault();
     const given = String(new FormData(event.target as HTMLFormElement).get('text') ?? '').trim();
-    const found = given === '' ? undefined : check?.(given);
+    const ifBlank = kind === 'line' ? 'Enter more than spaces.' : undefined;
+    const found = given === '' ? ifBlank : check?.(given);
     setProblem(found);
-    if (found === undefined && (given !== '' || kind !== 'line')) finish(given);
+    if (found === undefined) finish(given);
   };
   return (
     <dialog
@@ -210,7 +218,7 @@ export function Question() {
         {problem !== undefined && <ErrorMessage>{problem}</ErrorMessage>}
         <p class="actions">
           <button type="button" onClick={(event) => isRepeatedClick(event) || finish()}>
-            {dismiss}
+            Back
           </button>
           <button type="submit" class="main" onClick={(event) => isRepeatedClick(event) && event.preventDefault()}>
             {ok}
@@ -227,24 +235,11 @@ export const ErrorMessage = ({ children }: { readonly children: ComponentChildre
   </p>
 );
 
-export const post = (path: string, body: unknown = {}): Promise<unknown> => call('POST', path, body);
-
-/** Approves with a note, which a graph that asked a question receives as the answer. */
-export const AnswerButton = (given: {
-  readonly path: string;
-  readonly approval: string;
-  readonly question?: string | undefined;
-  readonly reload: () => void;
-}) => (
-  <Action
-    label="Answer…"
-    run={async () => {
-      const note = await ask(given.question ?? given.approval, { ok: 'Approve with this answer' });
-      const answer = { key: given.approval, question: given.question, note };
-      if (note !== undefined) await post(given.path, answer).then(given.reload);
-    }}
-  />
-);
+/** Makes a change, and reports it. */
+export async function post(path: string, result: Result, body: unknown = {}): Promise<void> {
+  await call('POST', path, body);
+  report(result);
+}
 
 /** Closes a breaker ahead of its next probe. The journal records the reason. */
 export const CloseBreaker = ({ breaker, reload }: { readonly breaker: string; readonly reload: () => void }) => (
@@ -253,7 +248,11 @@ export const CloseBreaker = ({ breaker, reload }: { readonly breaker: string; re
     run={async () => {
       const reason = await ask(`Reason for closing ${breaker}`);
       if (reason !== undefined)
-        await post(`/api/v1/breakers/${encodeURIComponent(breaker)}/close`, { reason }).then(reload);
+        await post(
+          `/api/v1/breakers/${encodeURIComponent(breaker)}/close`,
+          { text: `Closed the breaker ${breaker}.` },
+          { reason },
+        ).then(reload);
     }}
   />
 );

@@ -11,8 +11,17 @@ import { Attempts, ErrorBox } from './panel/failure.js';
 import { at } from './router.js';
 import { SupersededNote } from './superseded.js';
 
+const resultOf = (verb: string, { id, task }: OpenLetter) => ({
+  text: `${verb} ${task ?? id}.`,
+  link: task && at(['runs', task]),
+});
+
 export function DeadLetterPanel({ id, reload }: { readonly id: string; readonly reload: () => void }) {
   const letter = useLoad<OpenLetter>(`/api/v1/dead-letters/${encodeURIComponent(id)}?max_bytes=${MAX_SHOWN_BYTES}`);
+  const changed = (): void => {
+    letter.reload();
+    reload();
+  };
   const selectionOf = (found: OpenLetter) => ({ ids: [found.id], tenant: found.tenant, capability: found.capability });
   const replay = async (found: OpenLetter): Promise<void> => {
     const to = targets.get(found.fingerprint);
@@ -20,16 +29,18 @@ export function DeadLetterPanel({ id, reload }: { readonly id: string; readonly 
     if (!(await mayReplay(found.id))) return;
     const force = found.superseded && (await ask('Reason for replaying a superseded task'));
     if (found.superseded && force === undefined) return;
-    await replayOne({ select: selectionOf(found), force, to });
-    reload();
+    await replayOne({ select: selectionOf(found), force, to }, resultOf('Replayed', found));
+    changed();
   };
   const discard = async (found: OpenLetter): Promise<void> => {
     const reason = await ask(`Reason for permanently discarding ${found.id}`, { ok: 'Discard' });
     if (reason === undefined) return;
-    await post('/api/v1/dead-letters/discard', { select: selectionOf(found), reason });
+    await post('/api/v1/dead-letters/discard', resultOf('Discarded', found), { select: selectionOf(found), reason });
     unsaved.delete(found.id);
-    reload();
+    changed();
   };
+  if (letter.problem?.status === 404)
+    return <p class="soft">This dead letter has been replayed or discarded. Choose another from the list.</p>;
   return (
     <WithData of={letter}>
       {(found) => (

@@ -1,6 +1,6 @@
 // Permanently failed tasks, grouped by error: inspect one, fix its input, and replay the group.
 
-import { useRef, useState } from 'preact/hooks';
+import { useEffect, useRef } from 'preact/hooks';
 import type { DeadLetter, DeadLetterGroup, LetterChange } from '../../core/queue/dead-letters/contract.js';
 import { withoutStepIds } from '../../core/tasks/rules/error-line.js';
 import { DeadLetterPanel } from './dead-letter.js';
@@ -11,9 +11,9 @@ import { Ago, Count, WithData } from './components.js';
 import { count } from './format.js';
 import { useLoad } from './load.js';
 import { Fact } from './panel/facts.js';
-import { Replay, ReplayOutcome, ReplayProgress } from './replay.js';
+import { Replay, ReplayProgress } from './replay.js';
 import { address, at, go, setQuery } from './router.js';
-import { isScoped, letterFilters, listUrl } from './scope/scope.js';
+import { isScoped, letterFilters, listUrl, ofTenant } from './scope/scope.js';
 import type { Page, ResponseOf } from './types.js';
 import { shortId } from './work/rows.js';
 
@@ -21,36 +21,35 @@ export function Failures() {
   const { path, query } = address.value;
   const letter = query.get('letter') ?? undefined;
   const { capability } = letterFilters();
-  const groups = useLoad<Page<DeadLetterGroup>>(listUrl('/api/v1/dead-letters/groups', { capability, limit: 1000 }));
-  const [outcome, setOutcome] = useState<string | undefined>(undefined);
+  const url = listUrl('/api/v1/dead-letters/groups', { capability, limit: 1000 });
+  const groups = useLoad<Page<DeadLetterGroup>>(url);
   // A link from a task identifies only its dead letter, not the group.
   const linked = useLoad<DeadLetter>(
     letter === undefined ? undefined : `/api/v1/dead-letters/${encodeURIComponent(letter)}?max_bytes=0`,
   );
   const isGone = linked.problem?.status === 404;
-  // Keep the selection when another group grows larger, because the user may be typing.
-  const first = useRef<string | undefined>(undefined);
+  // Only the user changes the selection, so that no other cause comes under the same buttons.
+  const kept = useRef(new Map<string, string>()).current;
+  const detail = useRef<HTMLDivElement>(null);
+  // On a narrow screen, the details are below the list.
+  useEffect(() => {
+    const isBelow = (detail.current?.getBoundingClientRect().top ?? 0) > innerHeight / 2;
+    if (path[1] !== undefined && isBelow) detail.current!.scrollIntoView();
+  }, [path[1]]);
   if (groups.data === undefined && groups.problem === undefined) return <p class="empty soft">Loading failures…</p>;
   return (
     <WithData of={groups} title="Failures">
       {({ items }) => {
         const sorted = [...items].sort((a, b) => b.count - a.count);
         const groupOf = (wanted?: string) => sorted.find(({ fingerprint }) => fingerprint === wanted);
-        const wanted = path[1] ?? linked.data?.fingerprint;
-        const chosen =
-          wanted === undefined && letter === undefined ? (groupOf(first.current) ?? sorted[0]) : groupOf(wanted);
-        first.current = chosen?.fingerprint;
+        const automatic = letter === undefined ? (kept.get(url) ?? sorted[0]?.fingerprint) : undefined;
+        const wanted = path[1] ?? linked.data?.fingerprint ?? automatic;
+        const chosen = groupOf(wanted);
+        if (wanted !== undefined) kept.set(url, wanted);
         const replay = query.get('replay');
-        const progress =
-          replay !== null && !isScoped() ? (
-            <ReplayProgress key={replay} id={replay} reload={groups.reload} />
-          ) : (
-            outcome !== undefined && (
-              <div role="status" class="answer">
-                <ReplayOutcome text={outcome} hide={() => setOutcome(undefined)} />
-              </div>
-            )
-          );
+        const progress = replay !== null && !isScoped() && (
+          <ReplayProgress key={replay} id={replay} reload={groups.reload} />
+        );
         if (sorted.length === 0)
           return (
             <>
@@ -99,19 +98,15 @@ export function Failures() {
                 ))}
                 {sorted.length > 100 && <li class="soft">and {sorted.length - 100} smaller causes</li>}
               </ul>
-              {chosen !== undefined ? (
-                <Group
-                  key={chosen.fingerprint}
-                  group={chosen}
-                  letter={isGone ? undefined : letter}
-                  reload={groups.reload}
-                  onReplayed={setOutcome}
-                />
-              ) : (
-                (wanted !== undefined || isGone) && (
-                  <p>These failures were not found. They may have been replayed or discarded.</p>
-                )
-              )}
+              <div ref={detail}>
+                {chosen !== undefined ? (
+                  <Group key={chosen.fingerprint} group={chosen} letter={letter} reload={groups.reload} />
+                ) : (
+                  (wanted !== undefined || isGone) && (
+                    <p>No dead letters of this cause remain. Choose another from the list.</p>
+                  )
+                )}
+              </div>
             </div>
           </>
         );
@@ -130,7 +125,7 @@ const receiversOf = (group: DeadLetterGroup): string =>
 
 const Nothing = () => (
   <>
-    <h1>No tasks have failed permanently.</h1>
+    <h1>No tasks have failed permanently{ofTenant()}.</h1>
     <p class="soft">Tasks with no attempts left appear here until they are replayed or discarded.</p>
   </>
 );
@@ -139,12 +134,11 @@ interface GroupProps {
   readonly group: DeadLetterGroup;
   readonly letter: string | undefined;
   readonly reload: () => void;
-  readonly onReplayed: (outcome: string) => void;
 }
 
 const PAGE = 20;
 
-function Group({ group, letter, reload, onReplayed }: GroupProps) {
+function Group({ group, letter, reload }: GroupProps) {
   const { tenant, capability } = letterFilters();
   const shown = Number(address.value.query.get('shown') ?? PAGE);
   const letters = useLoad<ResponseOf<typeof listDeadLetters>>(
@@ -153,10 +147,9 @@ function Group({ group, letter, reload, onReplayed }: GroupProps) {
   // Keep showing the previous list until the longer one arrives.
   const listed = useRef(letters);
   if (letters.data !== undefined || letters.problem !== undefined) listed.current = letters;
-  // Keep the selection when newer tasks die, because the user may be editing the input.
+  // As for causes, only the user changes the selection.
   const first = useRef<string | undefined>(undefined);
   const changed = (): void => {
-    first.current = undefined;
     letters.reload();
     reload();
   };
@@ -185,7 +178,7 @@ function Group({ group, letter, reload, onReplayed }: GroupProps) {
           </Fact>
         )}
       </dl>
-      <Replay group={group} reload={changed} onReplayed={onReplayed} />
+      <Replay group={group} reload={changed} />
       <h3 class="list-title">
         Dead letters
         <Count of={group.count} />
@@ -193,8 +186,7 @@ function Group({ group, letter, reload, onReplayed }: GroupProps) {
       {(listed.current.data ?? listed.current.problem) === undefined && <p class="soft">Loading dead letters…</p>}
       <WithData of={listed.current}>
         {({ items, next }) => {
-          const isListed = next !== undefined || items.some(({ id }) => id === first.current);
-          if (first.current === undefined || !isListed) first.current = items[0]?.id;
+          first.current ??= items[0]?.id;
           const chosen = letter ?? first.current;
           return (
             <div class="letters">

@@ -115,7 +115,8 @@ function List<T>({ title, of, head, wide, none, row, children }: ListProps<T>) {
 const path = (...names: readonly string[]): string => names.map(encodeURIComponent).join('/');
 
 function Agents({ agents }: { readonly agents: Loaded<Page<AgentRecord>> }) {
-  const change = (id: string, what: string) => () => post(`/api/v1/agents/${path(id, what)}`).then(agents.reload);
+  const change = (id: string, what: string, text: string) => () =>
+    post(`/api/v1/agents/${path(id, what)}`, { text, link: at(['work'], { agent: id }) }).then(agents.reload);
   const [showsOffline, setShowsOffline] = useState(false);
   const all = agents.data?.items ?? [];
   const offline = all.filter(({ status }) => status === 'offline');
@@ -156,12 +157,12 @@ function Agents({ agents }: { readonly agents: Loaded<Page<AgentRecord>> }) {
           </td>
           <td class="right">
             {status === 'offline' ? null : draining ? (
-              <Action label="Undrain" run={change(id, 'undrain')} />
+              <Action label="Undrain" run={change(id, 'undrain', `${id} takes tasks again.`)} />
             ) : (
               <Action
                 label="Drain…"
                 confirm={`Drain ${id}? It finishes its tasks, and takes no new ones.`}
-                run={change(id, 'drain')}
+                run={change(id, 'drain', `${id} is draining.`)}
               />
             )}
           </td>
@@ -181,11 +182,15 @@ function Agents({ agents }: { readonly agents: Loaded<Page<AgentRecord>> }) {
 
 function Queues({ breakers, online }: Omit<QueueStateProps, 'queue'>) {
   const queues = useLoad<ResponseOf<typeof listQueues>>('/api/v1/queues?limit=200');
+  const change = (capability: string, what: string, text: string, body?: object) =>
+    post(`/api/v1/queues/${path(capability, what)}`, { text, link: at(['work'], { capability }) }, body).then(
+      queues.reload,
+    );
   const pause = async (capability: string): Promise<void> => {
     const reason = await ask(`Reason for pausing ${capability}`);
-    if (reason !== undefined) await post(`/api/v1/queues/${path(capability)}/pause`, { reason }).then(queues.reload);
+    if (reason !== undefined) await change(capability, 'pause', `Paused ${capability}.`, { reason });
   };
-  const resume = (capability: string) => () => post(`/api/v1/queues/${path(capability)}/resume`).then(queues.reload);
+  const resume = (capability: string) => () => change(capability, 'resume', `Resumed ${capability}.`);
   return (
     <List
       title="Capabilities"
@@ -340,7 +345,10 @@ function Locks() {
   const locks = useLoad<Page<Lock>>('/api/v1/locks?limit=200');
   const free = async (lock: string): Promise<void> => {
     const reason = await ask(`Reason for releasing ${lock}. Its holder may still be working.`);
-    if (reason !== undefined) await post(`/api/v1/locks/${path(lock)}/free`, { reason }).then(locks.reload);
+    if (reason !== undefined)
+      await post(`/api/v1/locks/${path(lock)}/free`, { text: `Released the lock ${lock}.` }, { reason }).then(
+        locks.reload,
+      );
   };
   return (
     <List
@@ -375,8 +383,12 @@ function Locks() {
 
 function Schedules() {
   const schedules = useLoad<Page<Schedule>>('/api/v1/schedules?limit=200');
-  const change = (name: string, what: string) => () =>
-    post(`/api/v1/schedules/${path(name, what)}`).then(schedules.reload);
+  const done = { run: 'Ran', pause: 'Paused', resume: 'Resumed' };
+  const change = (name: string, what: keyof typeof done, capability: string) => () =>
+    post(`/api/v1/schedules/${path(name, what)}`, {
+      text: `${done[what]} the schedule ${name}.`,
+      link: at(['work'], { capability }),
+    }).then(schedules.reload);
   return (
     <List
       title="Schedules"
@@ -400,8 +412,11 @@ function Schedules() {
               ))}
           </td>
           <td class="right">
-            <Action label="Run now" run={change(name, 'run')} />{' '}
-            <Action label={paused ? 'Resume' : 'Pause'} run={change(name, paused ? 'resume' : 'pause')} />
+            <Action label="Run now" run={change(name, 'run', task.capability)} />{' '}
+            <Action
+              label={paused ? 'Resume' : 'Pause'}
+              run={change(name, paused ? 'resume' : 'pause', task.capability)}
+            />
           </td>
         </tr>
       )}

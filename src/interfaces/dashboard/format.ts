@@ -36,12 +36,16 @@ export function count(number: number, one: string, many = `${one}s`): string {
   return `${number.toLocaleString('en')} ${number === 1 ? one : many}`;
 }
 
+/** An amount of a custom unit: 12.5 -> '12.5', 0.0004 -> '0.0004'. */
+export const amountText = (amount: number): string =>
+  amount.toLocaleString('en', Math.abs(amount) < 1 ? { maximumSignificantDigits: 3 } : {});
+
 /** { usd: 0.0123, tokens: 1200 } -> '$0.0123, 1,200 tokens'. '' without amounts. */
 export function costText({ usd, ...others }: Readonly<Record<string, number>>): string {
   const digits = usd !== undefined && usd > 0 && usd < 0.1 ? { maximumSignificantDigits: 3 } : {};
   return [
     ...(usd === undefined ? [] : [usd.toLocaleString('en', { style: 'currency', currency: 'USD', ...digits })]),
-    ...Object.entries(others).map(([unit, amount]) => `${amount.toLocaleString('en')} ${unit}`),
+    ...Object.entries(others).map(([unit, amount]) => `${amountText(amount)} ${unit}`),
   ].join(', ');
 }
 
@@ -76,8 +80,14 @@ export const OUTCOME_MARKS = { approved: 'done', refused: 'no', rejected: 'no', 
 
 export const SKIPPED: readonly [Mark, string] = ['off', 'skipped'];
 
-export const markOfTask = (task: Pick<Task, 'status' | 'reason' | 'waiting_for'>): readonly [Mark, string] =>
-  isSkipped(task) ? SKIPPED : markOf(task.status, task.waiting_for);
+/** `isAsking`: false if its approvals have expired, although the task has not resumed yet. */
+export function markOfTask(
+  task: Pick<Task, 'status' | 'reason' | 'waiting_for'>,
+  isAsking = true,
+): readonly [Mark, string] {
+  const targets = task.waiting_for.filter((target) => isAsking || !target.startsWith('#approval:'));
+  return isSkipped(task) ? SKIPPED : markOf(task.status, targets);
+}
 
 /** The icon and label for a task's state. */
 export function markOf(status: string, waitingFor: readonly string[] = []): readonly [Mark, string] {

@@ -1,13 +1,26 @@
-// Guards the actions that send work to a capability whose name the user has typed.
+// Asks the server who will run a task, and guards the actions that send work to a capability whose name the user has typed.
+
+import type { CapabilityOffer } from '../../modules/views/offers/contract.js';
 import { get } from './api.js';
 import { confirmed } from './components.js';
 import { isScoped } from './scope/scope.js';
-import type { Page } from './types.js';
+
+/** The URL of the offer for a new task with these tags, or for a stored task. */
+export function offerUrl(
+  capability: string,
+  {
+    task,
+    requires = [],
+  }: { readonly task?: string | undefined; readonly requires?: readonly string[] | undefined } = {},
+): string {
+  const query = new URLSearchParams(requires.map((tag) => ['requires', tag]));
+  if (task !== undefined) query.set('task', task);
+  return `/api/v1/capabilities/${encodeURIComponent(capability)}/offer?${query}`;
+}
 
 /** Asks first if no agent is known to offer it. Scoped credentials cannot read the agents, so they are always asked. */
 export async function maySendTo(capability: string): Promise<boolean> {
-  const path = `/agents?capability=${encodeURIComponent(capability)}&limit=1&schemas=false`;
-  if (!isScoped() && (await get<Page<unknown>>(path)).items.length > 0) return true;
+  if (!isScoped() && (await get<CapabilityOffer>(offerUrl(capability))).agents > 0) return true;
   const text = `No agent is known to offer '${capability}'. If the name is mistyped, the tasks will wait until you move them.`;
   return confirmed(text, 'Use this name');
 }

@@ -1,10 +1,12 @@
 // Replays dead letters, and keeps the corrections that are not saved yet, so that no replay ignores one silently.
+
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import type { replayDeadLetters } from '../operations/dead-letter-changes.js';
 import { call } from './api.js';
 import { confirmed } from './components.js';
 import type { Draft } from './form/model.js';
 import { count } from './format.js';
+import { type Result, report } from './result.js';
 import type { ResponseOf } from './types.js';
 
 export interface Correction extends Pick<DeadLetter, 'id' | 'task' | 'fingerprint'> {
@@ -34,10 +36,10 @@ export async function mayReplay(selected: string): Promise<boolean> {
 }
 
 /** Rejects with the reason if nothing was replayed. */
-export async function replayOne(body: object): Promise<void> {
+export async function replayOne(body: object, result: Result): Promise<void> {
   type Report = ResponseOf<typeof replayDeadLetters>;
   const { redriven, refused, why } = await call<Report>('POST', '/api/v1/dead-letters/replay', body);
-  if (redriven > 0) return;
+  if (redriven > 0) return report(result);
   throw new Error(
     refused[0]?.why ?? why ?? 'Nothing was replayed: this dead letter was already replayed or discarded.',
   );

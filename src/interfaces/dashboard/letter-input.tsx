@@ -3,26 +3,30 @@ import { useState } from 'preact/hooks';
 import { quoteLongNumbers } from '../../base/json/parse.js';
 import type { ValueRef } from '../../core/data/values/contract.js';
 import { blobText } from '../../core/data/values/rules.js';
-import type { AgentRecord } from '../../core/registry/contract.js';
+import type { CapabilityOffer } from '../../modules/views/offers/contract.js';
 import type { showDeadLetter } from '../operations/dead-letters.js';
 import { call, mayOperate } from './api.js';
 import { Action, ask, Code, Command } from './components.js';
 import { FormControls, TextControl, useForm } from './form/form.js';
 import type { Draft } from './form/model.js';
 import { isJson, jsonIn, messageText } from './form/values.js';
-import { unsaved } from './letter-actions.js';
+import { offerUrl } from './known-capability.js';
+import { targets, unsaved } from './letter-actions.js';
 import { useLoad } from './load.js';
+import { report } from './result.js';
 import { isScoped } from './scope/scope.js';
-import type { Page, ResponseOf } from './types.js';
+import type { ResponseOf } from './types.js';
 
 export type OpenLetter = ResponseOf<typeof showDeadLetter>;
 
 export function LetterInput({ letter, reload }: { readonly letter: OpenLetter; readonly reload: () => void }) {
   const { id, task, capability, edits } = letter;
   const [isEditing, setEditing] = useState(unsaved.has(id));
-  const agents = useLoad<Page<AgentRecord>>(
-    task === undefined || isScoped() ? undefined : `/agents?capability=${encodeURIComponent(capability)}&limit=1`,
-  );
+  // A replay keeps the task on its release, unless the form of its cause names another target.
+  const to = targets.get(letter.fingerprint);
+  const url =
+    to === undefined ? offerUrl(capability, { task }) : offerUrl('capability' in to ? to.capability : capability);
+  const offer = useLoad<CapabilityOffer>(task === undefined || isScoped() ? undefined : url);
   if (!('body' in letter)) return <p class="soft">The message is not text, so it is not shown.</p>;
   const { parameters, parameters_blob: blob }: { parameters?: unknown; parameters_blob?: ValueRef } =
     task !== undefined && isJson(letter.body) ? Object(JSON.parse(quoteLongNumbers(letter.body))) : {};
@@ -39,7 +43,7 @@ export function LetterInput({ letter, reload }: { readonly letter: OpenLetter; r
     return (
       <Editor
         letter={letter}
-        schema={agents.data?.items[0]?.capabilities.find(({ name }) => name === capability)?.parameters}
+        schema={offer.data?.parameters}
         first={task === undefined ? { json: text } : { start: parameters ?? {} }}
         onEnd={() => {
           unsaved.delete(id);
@@ -93,6 +97,7 @@ function Editor({ letter: { id, task, fingerprint, edits }, schema, first, onEnd
     const force = isForced ? await ask('Reason for overriding the schema') : undefined;
     if (isForced && force === undefined) return;
     await call('PATCH', `/api/v1/dead-letters/${encodeURIComponent(id)}`, { input, edits_read: editsRead, force });
+    report({ text: `Saved the correction of ${task ?? id}. It applies to the next replay.` });
     onEnd();
   };
   return (

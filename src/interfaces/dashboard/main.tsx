@@ -1,4 +1,5 @@
 // The dashboard's entry point: the navigation bar, screen selection and sign-in.
+
 import { type ComponentType, render } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { CallerInfo } from '../../core/access/contract.js';
@@ -22,6 +23,7 @@ import {
   setSubscription,
 } from './live.js';
 import { Now } from './now.js';
+import { ResultBar } from './result.js';
 import './base.css';
 import { ErrorMessage, formatTime, Question } from './components.js';
 import { address, at, followLinks, go } from './router.js';
@@ -164,6 +166,7 @@ function Dashboard() {
       <>
         {hasScopeBar && <ScopeBar screen={name} />}
         {!isRefused && <Screen />}
+        <ResultBar />
       </>
     );
   };

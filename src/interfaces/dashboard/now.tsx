@@ -4,24 +4,10 @@ import { useEffect, useState } from 'preact/hooks';
 import { sum } from '../../base/counts.js';
 import { APPROXIMATE_COUNTS } from '../../core/policies/backlog/store.js';
 import { stateName } from '../../core/tasks/rules/state-names.js';
-import type { TaskDetails } from '../../modules/views/details/contract.js';
-import { taskRequests } from '../../modules/views/details/requests.js';
 import type { CapabilityState, Need, NeedKind, Overview } from '../../modules/views/overview/contract.js';
 import { fleetLine } from '../../modules/views/overview/fleet-line.js';
 import { recount } from './approvals/count.js';
-import {
-  Action,
-  Ago,
-  AnswerButton,
-  CloseBreaker,
-  Command,
-  Count,
-  Elapsed,
-  Mark,
-  post,
-  Table,
-  WithData,
-} from './components.js';
+import { Action, Ago, CloseBreaker, Command, Count, Elapsed, Mark, post, Table, WithData } from './components.js';
 import { count, duration, type Mark as MarkKind } from './format.js';
 import { useLoad } from './load.js';
 import { at } from './router.js';
@@ -133,7 +119,7 @@ function NeedRow({ need, reload }: { readonly need: Need; readonly reload: () =>
       <Mark kind={MARKS[kind]} />
       <div>
         <h2>{title}</h2>
-        {detail !== undefined && <p class={kind === 'approval' ? 'quoted whole' : 'quoted'}>{detail}</p>}
+        {detail !== undefined && <p class="quoted">{detail}</p>}
         <p class="soft">
           {lastAt !== undefined ? (
             <>
@@ -156,10 +142,10 @@ function NeedRow({ need, reload }: { readonly need: Need; readonly reload: () =>
   );
 }
 
-/** The buttons for an item, or the command that fixes it if it has none. */
+/** The buttons for an item, or the command that fixes it. The rows move, so each action first names its object. */
 function Repair({ need, reload }: { readonly need: Need; readonly reload: () => void }) {
   const { kind, fingerprint, capability = '', task = '', breaker = '', vote = '', trigger = '', command } = need;
-  const doing = (path: string) => () => post(path).then(reload);
+  const doing = (path: string, text: string, link?: string) => () => post(path, { text, link }).then(reload);
   switch (kind) {
     case 'failures':
       return <ViewLink to={at(['failures', fingerprint ?? ''])} label="Inspect and replay" />;
@@ -178,7 +164,7 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
           <Action
             label="Cancel the task…"
             confirm={`Cancel the task ${task}?`}
-            run={doing(`/api/v1/tasks/${encodeURIComponent(task)}/cancel`)}
+            run={doing(`/api/v1/tasks/${encodeURIComponent(task)}/cancel`, `Cancelled ${task}.`, at(['runs', task]))}
           />
         </>
       );
@@ -198,7 +184,17 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
     case 'tool_errors':
       return <ViewLink to={at(['work'], { capability, text: 'tool error' })} />;
     case 'paused':
-      return <Action label="Resume" run={doing(`/api/v1/queues/${encodeURIComponent(capability)}/resume`)} />;
+      return (
+        <Action
+          label="Resume…"
+          confirm={`Resume ${capability}?`}
+          run={doing(
+            `/api/v1/queues/${encodeURIComponent(capability)}/resume`,
+            `Resumed ${capability}.`,
+            at(['work'], { capability }),
+          )}
+        />
+      );
     case 'breaker_open':
       return (
         <>
@@ -207,12 +203,16 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
         </>
       );
     case 'approval':
-      return <ApprovalButtons need={need} reload={reload} />;
+      return <ViewLink to={at(['runs', task])} label="Review" />;
     case 'trigger_stopped':
       return (
         <>
           <ViewLink to={at(['runs', task])} />
-          <Action label="Resume" run={doing(`/api/v1/triggers/${encodeURIComponent(trigger)}/resume`)} />
+          <Action
+            label="Resume…"
+            confirm={`Resume the trigger ${trigger}?`}
+            run={doing(`/api/v1/triggers/${encodeURIComponent(trigger)}/resume`, `Resumed the trigger ${trigger}.`)}
+          />
         </>
       );
     case 'lock_wait':
@@ -229,30 +229,6 @@ function Repair({ need, reload }: { readonly need: Need; readonly reload: () => 
     default:
       return <code>{command}</code>;
   }
-}
-
-/** Concurrent questions, and those with a form, are answered on the task's screen. */
-function ApprovalButtons({ need, reload }: { readonly need: Need; readonly reload: () => void }) {
-  const { task = '', key, question, detail } = need;
-  const { data } = useLoad<TaskDetails>(key === undefined ? undefined : taskRequests(task).details.path);
-  const isPlain =
-    key === undefined
-      ? detail === undefined
-      : data?.questions.some((each) => each.key === key && each.schema === undefined);
-  const path = `/api/v1/tasks/${encodeURIComponent(task)}/approve`;
-  return (
-    <>
-      <ViewLink to={at(['runs', task])} label={isPlain ? 'View' : 'Review'} />
-      {isPlain && (
-        <Action
-          label="Approve"
-          shortcut="a"
-          run={() => post(path, { key: key ?? '#approval', question }).then(reload)}
-        />
-      )}
-      {isPlain && key !== undefined && <AnswerButton path={path} approval={key} question={question} reload={reload} />}
-    </>
-  );
 }
 
 /** The overview counts the tasks of all tenants. */

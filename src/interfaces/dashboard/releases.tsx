@@ -10,7 +10,7 @@ import {
   stayGroups,
 } from '../../modules/automation/releases/text.js';
 import { call } from './api.js';
-import { Action, Ago, ask, Count, Status, Table } from './components.js';
+import { Action, Ago, ask, Count, post, Status, Table } from './components.js';
 import { costText, count, duration, type Mark as MarkKind } from './format.js';
 import { useLoad } from './load.js';
 import { at } from './router.js';
@@ -41,8 +41,8 @@ export function Releases() {
   const isUnused = ({ status, agents }: Release): boolean => status === 'retired' && agents === 0;
   const rows = data.items.flatMap(rowsOf);
   const unused = rows.filter(isUnused).length;
-  const change = (name: string, what: string, body: object) =>
-    call('POST', `${pathOf(name)}/${what}`, body).then(reload);
+  const change = (name: string, what: string, text: string, body: object) =>
+    post(`${pathOf(name)}/${what}`, { text }, body).then(reload);
   const move = async (name: string, isDryRun: boolean): Promise<void> => {
     setReport(await call<MoveReport>('POST', `${pathOf(name)}/move`, { dry_run: isDryRun }));
     reload();
@@ -53,11 +53,15 @@ export function Releases() {
       check: checkPercent,
     });
     if (percent !== undefined)
-      await change(name, 'promote', { percent: Number.parseInt(percent, 10), capability, rollback_if });
+      await change(name, 'promote', `Started the canary of ${name}.`, {
+        percent: Number.parseInt(percent, 10),
+        capability,
+        rollback_if,
+      });
   };
   const rollBack = async ({ name, capability }: ReleaseRow): Promise<void> => {
     const reason = await ask(`Reason for rolling back ${name}`);
-    if (reason !== undefined) await change(name, 'rollback', { reason, capability });
+    if (reason !== undefined) await change(name, 'rollback', `Rolled back ${name}.`, { reason, capability });
   };
   const row = (release: ReleaseRow) => {
     const { name, label, capability, status, percent, agents, pinned, first_seen_at } = release;
@@ -66,7 +70,7 @@ export function Releases() {
     return (
       <tr key={label}>
         <th scope="row">{label}</th>
-        <td>
+        <td class="release-state">
           <Status state={[MARKS[status], status]} /> <span class="soft">{releaseText(release)}</span>
         </td>
         <td class="right">{agents}</td>
@@ -82,7 +86,7 @@ export function Releases() {
               <Action
                 label="Promote…"
                 confirm={`Give all new work${capability ? ` of ${capability}` : ''} to ${name}?`}
-                run={() => change(name, 'promote', { capability })}
+                run={() => change(name, 'promote', `Promoted ${name}.`, { capability })}
               />
             </>
           )}{' '}

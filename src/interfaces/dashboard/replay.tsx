@@ -1,4 +1,5 @@
 // Replays a group's dead letters: canaries first, and the rest only if the canaries do not fail the same way.
+
 import { useEffect, useState } from 'preact/hooks';
 import type { DeadLetterGroup } from '../../core/queue/dead-letters/contract.js';
 import type { BackgroundReplay } from '../../modules/dead-letters/replays/contract.js';
@@ -9,7 +10,8 @@ import { count } from './format.js';
 import { maySendTo } from './known-capability.js';
 import { mayReplay, targets, unsaved } from './letter-actions.js';
 import { useLoad } from './load.js';
-import { address, setQuery } from './router.js';
+import { report } from './result.js';
+import { address, at, setQuery } from './router.js';
 import { isScoped, letterFilters } from './scope/scope.js';
 import type { ResponseOf } from './types.js';
 
@@ -19,14 +21,11 @@ type Report = ResponseOf<typeof replayDeadLetters>;
 interface ReplayProps {
   readonly group: DeadLetterGroup;
   readonly reload: () => void;
-  /** Receives the outcome of a replay that did not run in the background. */
-  readonly onReplayed: (outcome: string) => void;
 }
 
 export function Replay({
   group: { fingerprint, count: total, superseded = 0, callers = 0, capabilities, subscriptions, last_seen: until },
   reload,
-  onReplayed,
 }: ReplayProps) {
   const all = total - superseded + callers;
   const noun = subscriptions === undefined ? 'task' : 'event';
@@ -52,8 +51,11 @@ export function Replay({
     if (!(await mayReplay(fingerprint))) return;
     // Scoped credentials cannot replay in the background.
     if (isScoped()) {
-      const report = await call<Report>('POST', '/api/v1/dead-letters/replay', options);
-      onReplayed(endOf({ ...report, refused: report.refused.length, refusals: report.refused }, noun));
+      const done = await call<Report>('POST', '/api/v1/dead-letters/replay', options);
+      report({
+        text: endOf({ ...done, refused: done.refused.length, refusals: done.refused }, noun),
+        link: at(['work']),
+      });
       return reload();
     }
     // A manager runs the replay, so it continues if this tab is closed. Its id is kept in the URL.
@@ -63,7 +65,7 @@ export function Replay({
   const discard = async (): Promise<void> => {
     const reason = await ask(`Reason for permanently discarding ${count(total, noun)}`, { ok: 'Discard' });
     if (reason === undefined) return;
-    await post('/api/v1/dead-letters/discard', { select, reason });
+    await post('/api/v1/dead-letters/discard', { text: `Discarded ${count(total, noun)}.` }, { select, reason });
     for (const each of unsaved.values()) if (each.fingerprint === fingerprint) unsaved.delete(each.id);
     reload();
   };
@@ -126,7 +128,7 @@ export function Replay({
         />
         <Action
           label="Dry run"
-          forAll
+          needs="viewer"
           run={async () => setPlan(await call<Plan>('POST', '/api/v1/dead-letters/plan', options))}
         />
         <Action label="Discard…" run={discard} />
@@ -162,25 +164,24 @@ export function ReplayProgress({ id, reload }: { readonly id: string; readonly r
             <>
               <progress max={Math.max(1, found.selected)} value={found.redriven} aria-label="Replayed" />{' '}
               {found.selected === 0 ? 'Starting the replay.' : `${found.redriven} of ${found.selected} replayed.`}{' '}
-              <Action label="Stop" run={() => post(`${path}/stop`).then(replay.reload)} />
+              <Action
+                label="Stop"
+                run={() => post(`${path}/stop`, { text: 'The replay is stopping.' }).then(replay.reload)}
+              />
             </>
           ) : (
-            <ReplayOutcome text={endOf(found, noun)} hide={() => setQuery({ replay: undefined, of: undefined })} />
+            <>
+              {endOf(found, noun)} {noun === 'task' && <a href={at(['work'], { list: 'tasks' })}>View tasks</a>}{' '}
+              <button type="button" class="small" onClick={() => setQuery({ replay: undefined, of: undefined })}>
+                Hide
+              </button>
+            </>
           )
         }
       </WithData>
     </div>
   );
 }
-
-export const ReplayOutcome = ({ text, hide }: { readonly text: string; readonly hide: () => void }) => (
-  <>
-    {text}{' '}
-    <button type="button" class="small" onClick={hide}>
-      Hide
-    </button>
-  </>
-);
 
 interface Outcome extends Pick<BackgroundReplay, 'selected' | 'redriven' | 'refused' | 'canary' | 'why'> {
   readonly refusals: Report['refused'];

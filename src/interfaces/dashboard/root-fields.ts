@@ -13,13 +13,16 @@ export interface TypedRoot {
 
 function pairsOf(what: string, example: string, typed: string): [string, string][] {
   const parts = typed.split(',').map((part) => part.trim());
-  return parts
+  const pairs = parts
     .filter((part) => part !== '')
-    .map((part) => {
+    .map((part): [string, string] => {
       const at = part.indexOf('=');
       if (at < 1) throw new Error(`${what}: '${part}' is not of the form ${example}.`);
       return [part.slice(0, at).trim(), part.slice(at + 1).trim()];
     });
+  const repeated = pairs.find(([name], i) => pairs.findIndex(([other]) => other === name) < i);
+  if (repeated !== undefined) throw new Error(`${what}: '${repeated[0]}' is given twice.`);
+  return pairs;
 }
 
 /** Such as 'usd=5, tokens=200000'. Throws an error that names the field. */

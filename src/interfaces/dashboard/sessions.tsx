@@ -1,6 +1,5 @@
 // Shared investigations, with their findings, proposed actions and questions, and votes.
 
-import { useState } from 'preact/hooks';
 import type { Vote } from '../../core/ports/votes/contract.js';
 import type {
   Finding,
@@ -8,7 +7,23 @@ import type {
   SessionRecord,
   SessionSummary,
 } from '../../modules/collaboration/sessions/contract.js';
-import { Action, Ago, ask, Code, Command, Count, Mark, post, Status, Table, WithData } from './components.js';
+import { hasRole } from './api.js';
+import { requestOfAction } from './approvals/answer.js';
+import { ApprovalForms } from './approvals/form.js';
+import {
+  Action,
+  Ago,
+  ask,
+  Code,
+  Command,
+  Count,
+  formatTime,
+  Mark,
+  post,
+  Status,
+  Table,
+  WithData,
+} from './components.js';
 import { count, type Mark as MarkKind } from './format.js';
 import { useLoad } from './load.js';
 import { address, at } from './router.js';
@@ -18,6 +33,8 @@ import type { Page } from './types.js';
 const API = '/api/v1/collaboration';
 
 const MAX_VOTES = 50;
+/** A session shows its votes among this many of the latest. */
+const SEARCHED_VOTES = 200;
 
 export function Sessions() {
   const [, id] = address.value.path;
@@ -125,6 +142,8 @@ function Session({ id }: { readonly id: string }) {
   const session = useLoad<SessionRecord>(path);
   const findings = useLoad<Page<Finding>>(`${path}/findings?limit=${MAX_SHOWN}`);
   const actions = useLoad<Page<Proposed>>(`${path}/actions?limit=${MAX_SHOWN}`);
+  const votes =
+    useLoad<Page<Vote>>(`${API}/votes?limit=${SEARCHED_VOTES}`).data?.items.filter((vote) => vote.session === id) ?? [];
   return (
     <WithData of={session} title={id}>
       {(found) => (
@@ -145,7 +164,7 @@ function Session({ id }: { readonly id: string }) {
               <WithData of={actions}>
                 {({ items }) => (
                   <>
-                    <Actions of={items} path={path} reload={actions.reload} />
+                    <Actions of={items} session={id} reload={actions.reload} />
                     <FirstOf shown={items.length} total={found.actions} />
                   </>
                 )}
@@ -167,6 +186,7 @@ function Session({ id }: { readonly id: string }) {
                   </>
                 )}
               </WithData>
+              {votes.length > 0 && <Votes items={votes} />}
             </div>
             <aside class="panel" aria-label="About this session">
               <h2>Participants</h2>
@@ -207,7 +227,7 @@ const FindingRow = ({
   <li class="need">
     <Mark kind={FINDING_MARKS[status ?? ''] ?? (category === 'conclusion' ? 'done' : 'wait')} />
     <div>
-      <p>{content}</p>
+      <p class="lines">{content}</p>
       <p class="soft">
         {status ?? ''} {category} by {by}, <Ago at={when} />
         {confidence !== undefined && `, ${Math.round(confidence * 100)} % confidence`}
@@ -224,44 +244,35 @@ const FindingRow = ({
 
 interface ActionsProps {
   readonly of: readonly Proposed[];
-  readonly path: string;
+  readonly session: string;
   readonly reload: () => void;
 }
 
-function Actions({ of, path, reload }: ActionsProps) {
+function Actions({ of, session, reload }: ActionsProps) {
   if (of.length === 0) return null;
-  const decide = (id: string, what: string, body = {}) => post(`${path}/actions/${id}/${what}`, body).then(reload);
+  const requests = of.flatMap((action) => (action.status === 'proposed' ? requestOfAction(session, action) : []));
   return (
     <>
       <h2>Actions</h2>
+      <ApprovalForms requests={requests} onDecided={reload} />
       <ul class="rows">
-        {of.map(({ id, type, target, by, status, reason, decided_by: decidedBy, error, parameters }) => (
-          <li key={id} class="need">
-            <Mark kind={ACTION_MARKS[status]} />
-            <div>
-              <p>
-                {type} {target}
-              </p>
-              <p class="soft">
-                {status === 'proposed' ? 'awaiting approval' : status}, proposed by {by}
-                {decidedBy !== undefined && `, decided by ${decidedBy}`} {reason ?? error}
-              </p>
-              {Object.keys(parameters).length > 0 && <pre>{JSON.stringify(parameters, null, 2)}</pre>}
-            </div>
-            {status === 'proposed' && (
-              <div class="actions">
-                <Action label="Approve" main shortcut="a" run={() => decide(id, 'approve')} />
-                <Action
-                  label="Reject…"
-                  run={async () => {
-                    const given = await ask('Reason for rejecting the action');
-                    if (given !== undefined) await decide(id, 'reject', { reason: given });
-                  }}
-                />
+        {of
+          .filter(({ status }) => status !== 'proposed')
+          .map(({ id, type, target, by, status, reason, decided_by: decidedBy, error, parameters }) => (
+            <li key={id} class="need">
+              <Mark kind={ACTION_MARKS[status]} />
+              <div>
+                <p>
+                  {type} {target}
+                </p>
+                <p class="soft">
+                  {status}, proposed by {by}
+                  {decidedBy !== undefined && `, decided by ${decidedBy}`} {reason ?? error}
+                </p>
+                {Object.keys(parameters).length > 0 && <pre>{JSON.stringify(parameters, null, 2)}</pre>}
               </div>
-            )}
-          </li>
-        ))}
+            </li>
+          ))}
       </ul>
     </>
   );
@@ -271,34 +282,47 @@ export function VoteScreen() {
   const id = address.value.path[1] ?? '';
   const path = `${API}/votes/${encodeURIComponent(id)}`;
   const vote = useLoad<Vote>(path);
-  const [ballot, setBallot] = useState<{ readonly vote: string; readonly choice: string }>();
+  const due = useLoad<Page<Vote>>(hasRole('agent') ? `${API}/waiting-votes` : undefined);
   const cast = (choice: string) => async () => {
     const reason = await ask(`Reason for voting ${choice}`);
     if (reason === undefined) return;
-    await post(`${path}/ballots`, { choice, reason });
-    setBallot({ vote: id, choice });
+    await post(`${path}/ballots`, { text: `Your ballot was recorded: ${choice}.` }, { choice, reason });
+    due.reload();
     vote.reload();
   };
   return (
     <WithData of={vote} title="Vote">
-      {({ question, quorum, threshold, voters, opened_by: by, opened_at: opened, decision, ballots = [], silent }) => (
+      {({
+        question,
+        quorum,
+        threshold,
+        voters,
+        opened_by: by,
+        opened_at: opened,
+        closes_at: closes,
+        session,
+        decision,
+        ballots = [],
+        silent,
+      }) => (
         <>
           <h1>{question}</h1>
           <p class="soft">
             Asked by {by}, <Ago at={opened} />. Needs{' '}
             {quorum === 'threshold' ? `${((threshold ?? 0) * 100).toLocaleString('en')} % yes` : quorum} of{' '}
             {count(voters.length, 'voter')}: {voters.join(', ')}.
+            {decision === undefined && ` Closes on ${formatTime(closes)}.`}{' '}
+            {session !== undefined && <a href={at(['sessions', session])}>Session {session}</a>}
           </p>
           <p class="why">
             <Mark kind={markOfVote(decision)} /> {decision ?? 'The ballots are hidden until the vote closes.'}
           </p>
-          <p role="status">{ballot?.vote === id && `Your ballot was recorded: ${ballot.choice}.`}</p>
           {decision === undefined ? (
-            ballot?.vote !== id && (
+            due.data?.items.some((each) => each.id === id) && (
               <p class="actions left">
-                <Action label="Yes…" forAll run={cast('yes')} />
-                <Action label="No…" forAll run={cast('no')} />
-                <Action label="Abstain…" forAll run={cast('abstain')} />
+                <Action label="Yes…" needs="agent" run={cast('yes')} />
+                <Action label="No…" needs="agent" run={cast('no')} />
+                <Action label="Abstain…" needs="agent" run={cast('abstain')} />
               </p>
             )
           ) : (

@@ -6,11 +6,14 @@ import { WORKFLOW_TAG } from '../../core/queue/task/rules/of-workflow.js';
 import type { AgentRecord } from '../../core/registry/contract.js';
 import type { RootFields } from '../../core/tasks/contract.js';
 import type { Pattern } from '../../modules/automation/patterns/contract.js';
+import type { CapabilityOffer } from '../../modules/views/offers/contract.js';
 import type { Overview } from '../../modules/views/overview/contract.js';
-import { call, caller, thisApi } from './api.js';
+import { call, caller, hasRole, thisApi } from './api.js';
 import { Action, Code, ErrorMessage, WithData } from './components.js';
+import { dropDrafts, useDraft } from './drafts.js';
 import { FormControls, useForm } from './form/form.js';
-import { type Loaded, useLoad } from './load.js';
+import { offerUrl } from './known-capability.js';
+import { useLoad } from './load.js';
 import { patternPrograms, programs } from './programs.js';
 import { rootFieldsOf, type TaskFields, type TypedRoot } from './root-fields.js';
 import { address, at, go, setQuery } from './router.js';
@@ -18,7 +21,12 @@ import { currentTenant, isScoped } from './scope/scope.js';
 import { SubmitRun } from './submit-run.js';
 import type { Page } from './types.js';
 
-export const Submit = () => (isScoped() ? <SubmitInScope /> : <SubmitToFleet />);
+export const Submit = () => (
+  <>
+    {isScoped() ? <SubmitInScope /> : <SubmitToFleet />}
+    {!hasRole('agent') && <p class="soft">Submitting requires the agent or operator role.</p>}
+  </>
+);
 
 /** Scoped credentials cannot read the agents, so there are no schemas to build a form from. */
 function SubmitInScope() {
@@ -44,6 +52,7 @@ function SubmitInScope() {
       </form>
       {capability !== '' && (
         <Input
+          name="task"
           schema={undefined}
           send={(parameters, root) => submitTask(capability, parameters, { ...root, ...owner })}
           programs={(input, root) => programs(thisApi(), capability, input, { ...root, ...owner })}
@@ -59,9 +68,6 @@ const submitTask = async (capability: string, parameters: unknown, fields: TaskF
 function SubmitToFleet() {
   const capability = address.value.query.get('capability') ?? '';
   const overview = useLoad<Overview>('/api/v1/overview');
-  const agents = useLoad<Page<AgentRecord>>(
-    capability === '' ? undefined : `/agents?capability=${encodeURIComponent(capability)}&limit=1`,
-  );
   const known =
     overview.data === undefined
       ? []
@@ -94,7 +100,7 @@ function SubmitToFleet() {
       </WithData>
       {isRun && overview.data !== undefined && <SubmitRun capability={capability || (known[0] ?? 'greet')} />}
       {isPattern && <ChoosePattern />}
-      {!isRun && !isPattern && <Choose known={known} capability={capability} agents={agents} />}
+      {!isRun && !isPattern && <Choose known={known} capability={capability} />}
     </>
   );
 }
@@ -102,15 +108,17 @@ function SubmitToFleet() {
 interface ChooseProps {
   readonly known: readonly string[];
   readonly capability: string;
-  readonly agents: Loaded<Page<AgentRecord>>;
 }
 
-function Choose({ known, capability, agents }: ChooseProps) {
+function Choose({ known, capability }: ChooseProps) {
   const offers = useLoad<Page<AgentRecord>>('/agents?limit=200&schemas=false');
   const all = offers.data?.items.flatMap(({ capabilities }) => capabilities) ?? [];
   const workflows = new Set(all.filter(({ tags }) => tags.includes(WORKFLOW_TAG)).map(({ name }) => name));
   const names = [...new Set([...known, ...(capability === '' ? [] : [capability])])].sort();
-  const offer = useRef<AgentRecord['capabilities'][number] | undefined>(undefined);
+  const offer = useLoad<CapabilityOffer>(capability === '' ? undefined : offerUrl(capability));
+  // Keep the fields while the agent restarts, because the user may be typing.
+  const schemas = useRef(new Map<string, unknown>()).current;
+  if (offer.data?.parameters !== undefined) schemas.set(capability, offer.data.parameters);
   return (
     <>
       <form class="filters" onSubmit={(event) => event.preventDefault()}>
@@ -127,26 +135,23 @@ function Choose({ known, capability, agents }: ChooseProps) {
         </label>
       </form>
       {capability !== '' && (
-        <WithData of={agents}>
-          {({ items }) => {
-            const found = items[0]?.capabilities.find(({ name }) => name === capability);
-            // Keep the fields while the agent restarts, because the user may be typing.
-            if (found !== undefined || offer.current?.name !== capability) offer.current = found;
-            return (
-              <>
-                {found === undefined && (
-                  <ErrorMessage>No agent offers {capability} now. The task will wait until one does.</ErrorMessage>
-                )}
-                {found?.description !== undefined && <p>{found.description}</p>}
-                <Input
-                  key={capability}
-                  schema={offer.current?.parameters}
-                  send={(parameters, root) => submitTask(capability, parameters, root)}
-                  programs={(input, root) => programs(thisApi(), capability, input, root)}
-                />
-              </>
-            );
-          }}
+        <WithData of={offer}>
+          {({ agents, release, description }) => (
+            <>
+              {agents === 0 && (
+                <ErrorMessage>No agent offers {capability} now. The task will wait until one does.</ErrorMessage>
+              )}
+              {description !== undefined && <p>{description}</p>}
+              {release !== undefined && <p class="soft">The form is that of the release {release}.</p>}
+              <Input
+                key={capability}
+                name={`task ${capability}`}
+                schema={schemas.get(capability)}
+                send={(parameters, root) => submitTask(capability, parameters, root)}
+                programs={(input, root) => programs(thisApi(), capability, input, root)}
+              />
+            </>
+          )}
         </WithData>
       )}
     </>
@@ -187,6 +192,7 @@ function ChoosePattern() {
                 <p>{chosen.description}</p>
                 <Input
                   key={name}
+                  name={`pattern ${name}`}
                   isPattern
                   schema={chosen.input}
                   send={async (input, root) =>
@@ -212,6 +218,8 @@ function ChoosePattern() {
 type Submission = Parameters<InputProps['send']>;
 
 interface InputProps {
+  /** Of its draft. */
+  readonly name: string;
   readonly schema: unknown;
   readonly isPattern?: boolean;
   /** Resolves to the id of the new task. */
@@ -220,22 +228,26 @@ interface InputProps {
   readonly programs: (input: unknown, root: RootFields) => Readonly<Record<string, string>>;
 }
 
-function Input({ schema, isPattern, send, programs: programsOf }: InputProps) {
-  const form = useForm(schema, { blank: '{}' });
-  const [root, setRoot] = useState<TypedRoot>({
+function Input({ name, schema, isPattern, send, programs: programsOf }: InputProps) {
+  const form = useForm(schema, { blank: '{}' }, { name });
+  const [root, setRoot] = useDraft<TypedRoot>(`${name} options`, {
     budget: '',
     asks: false,
     labels: '',
     ...(!isPattern && { expiration: '' }),
   });
-  const submit = async (): Promise<void> => go(at(['runs', await send(form.take(), rootFieldsOf(root))]));
+  const submit = async (): Promise<void> => {
+    const id = await send(form.take(), rootFieldsOf(root));
+    dropDrafts(name, `${name} options`);
+    go(at(['runs', id]));
+  };
   return (
     <div class="split">
       <form class="schema" onSubmit={(event) => event.preventDefault()}>
         <FormControls form={form} label="Input, as JSON" />
         <RootControls typed={root} set={setRoot} />
         <p class="actions left">
-          <Action label="Submit" main forAll run={submit} />
+          <Action label="Submit" main needs="agent" run={submit} />
         </p>
       </form>
       {form.isComplete && <EquivalentRequest read={() => [form.value, rootFieldsOf(root)]} programs={programsOf} />}

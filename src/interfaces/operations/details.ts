@@ -13,6 +13,7 @@ import { EntryNotFound } from '../../core/workflows/histories/errors.js';
 import { findWorkflow, viewWorkflow } from '../../core/workflows/histories/view.js';
 import { stepDetails, type TaskDetails, taskDetails } from '../../modules/views/details/contract.js';
 import { readAskingConversation, readStepDetails } from '../../modules/views/details/step.js';
+import { keyLabelsOf } from '../../modules/views/overview/key-labels.js';
 import { storeQuery } from './operation.js';
 import { OF_TASK } from './scoping.js';
 import { showTask, whyTask } from './tasks.js';
@@ -81,7 +82,8 @@ const showStepDetails = storeQuery({
   async run(stores, { task_id: id, number }) {
     const details = await readStepDetails(stores, id, number);
     if (details === undefined) throw EntryNotFound(id, number);
-    return details;
+    const [label] = (await keyLabelsOf(stores.overviews, [details.step?.decision?.by])).values();
+    return { ...details, ...(label && { by_label: label }) };
   },
 });
 

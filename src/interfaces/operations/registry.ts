@@ -8,6 +8,7 @@ import { agentName, name, taskId } from '../../base/names.js';
 import { flag, fromCursor, many, pageInStore, pageQuery, toCursor } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
 import { isStoreUnavailable } from '../../core/journal/record.js';
+import { requirementsOf } from '../../core/policies/releases/fitting.js';
 import {
   type AgentRecord,
   agentCard,
@@ -19,6 +20,8 @@ import {
 import { findAgent, setDraining } from '../../core/registry/manage.js';
 import { matchAgents } from '../../core/registry/search.js';
 import { removeFromRegistry } from '../../core/tasks/recovery/remove-agent.js';
+import { offer } from '../../modules/views/offers/contract.js';
+import { readOffer } from '../../modules/views/offers/read.js';
 import { httpAgentsOf } from '../http-agents/agents.js';
 import { instance as ownInstance } from './http-agents.js';
 import type { Change } from './journaled.js';
@@ -304,6 +307,25 @@ const searchCapabilities = operation({
   },
 });
 
+const showOffer = storeQuery({
+  id: 'showOffer',
+  path: 'GET /api/v1/capabilities/{capability}/offer',
+  role: 'viewer',
+  summary: 'Get the input schema of the release that will run a task',
+  description: 'New work goes to the current release. A canary is not considered.',
+  params: z.strictObject({ capability: name }),
+  input: z.strictObject({
+    requires: many(tag).meta({ description: 'The tags that the task requires of its agent.' }),
+    task: taskId.optional().meta({ description: 'A stored task, whose tags and pinned release apply instead.' }),
+  }),
+  output: offer,
+  answer: 'The schema, and the number of agents that could run the task.',
+  async run(stores, { capability, requires, task: id }) {
+    const task = id === undefined ? undefined : await stores.tasks.find(id);
+    return readOffer(stores, requirementsOf({ requires, ...task, capability }));
+  },
+});
+
 const agentHealth = storeQuery({
   id: 'agentHealth',
   path: 'GET /health/{agent_id}',
@@ -329,5 +351,6 @@ export const operations = [
   drainAgent,
   undrainAgent,
   searchCapabilities,
+  showOffer,
   agentHealth,
 ];

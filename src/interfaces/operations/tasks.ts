@@ -32,6 +32,8 @@ import { readFixedOutcome } from '../../core/tasks/views/fixed-outcome.js';
 import { withRoot } from '../../core/tasks/views/list.js';
 import { withMaxAttempts } from '../../core/tasks/views/max-attempts.js';
 import { readyForWork } from '../../core/tasks/views/ready.js';
+import { earlierDecision } from '../../modules/views/approvals/contract.js';
+import { readEarlierDecision } from '../../modules/views/approvals/earlier.js';
 import { listApprovals } from '../../modules/views/tasks/approvals.js';
 import { shownTask, waitingApproval, why } from '../../modules/views/tasks/contract.js';
 import { tasksWithPaths } from '../../modules/views/tree/paths.js';
@@ -73,11 +75,15 @@ export const cancelled = gives(
     descendants: z.int().meta({ description: 'The number of descendants that this call cancelled.' }),
   }),
 );
+const earlier = earlierDecision
+  .optional()
+  .meta({ description: 'If this request had no effect: the decision that the approval already has, if any.' });
 const approved = gives(
   'ApprovedTask',
   z.strictObject({
     id: taskId,
     approved: z.boolean().meta({ description: 'False if the task was not waiting for approval.' }),
+    earlier,
     status: taskState,
   }),
 );
@@ -86,6 +92,7 @@ const refused = gives(
   z.strictObject({
     id: taskId,
     refused: z.boolean().meta({ description: 'False if the task was not waiting for approval.' }),
+    earlier,
     status: taskState,
   }),
 );
@@ -386,7 +393,13 @@ export const approveTask = operation({
   errors: ['TASK_NOT_FOUND', 'APPROVAL_AMBIGUOUS'],
   changes: (given) => decided('task.approve', 'approved', given, given.note),
   async run({ client, actor: by, label: byLabel }, { task_id: id, ...how }) {
-    return { id, approved: await client.approve(id, { ...how, by, byLabel }), status: await statusOf(client, id) };
+    const approved = await client.approve(id, { ...how, by, byLabel });
+    return {
+      id,
+      approved,
+      status: await statusOf(client, id),
+      ...(!approved && (await earlierOf(client, id, how.key, by))),
+    };
   },
 });
 
@@ -410,9 +423,20 @@ export const refuseTask = operation({
   errors: ['TASK_NOT_FOUND', 'APPROVAL_AMBIGUOUS'],
   changes: (given) => decided('task.refuse', 'refused', given, given.reason),
   async run({ client, actor: by, label: byLabel }, { task_id: id, ...how }) {
-    return { id, refused: await client.refuse(id, { ...how, by, byLabel }), status: await statusOf(client, id) };
+    const refused = await client.refuse(id, { ...how, by, byLabel });
+    return {
+      id,
+      refused,
+      status: await statusOf(client, id),
+      ...(!refused && (await earlierOf(client, id, how.key, by))),
+    };
   },
 });
+
+async function earlierOf({ instance: { ports } }: Client, id: string, key: string | undefined, caller: string) {
+  const found = await readEarlierDecision(ports, { id, key, caller }, ports.clock.now());
+  return found && { earlier: found };
+}
 
 const resolved = gives(
   'ResolvedTask',

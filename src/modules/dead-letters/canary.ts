@@ -29,6 +29,8 @@ export interface CanaryEnd {
   readonly how: End | 'late';
   /** A task of its work that waits for an approval. */
   readonly awaitingApproval?: string | undefined;
+  /** Its capability, if it is late and no online agent offers that. */
+  readonly unoffered?: string | undefined;
 }
 
 /** The outcomes of replayed events, which their subscribers publish. */
@@ -65,8 +67,10 @@ export function judgeCanary(ends: readonly CanaryEnd[], timeoutMs: number): Cana
   const approvals = waiting
     .map((task) => `; task '${task}' waits for an approval ('muster task why ${task}')`)
     .join('');
+  const unoffered = [...new Set(ends.flatMap((end) => end.unoffered ?? []))];
+  const absent = unoffered.map((capability) => `; no agent of '${capability}' is online`).join('');
   if (canary.undecided > 0)
-    why ??= `${canary.undecided} of the canary tasks did not finish within ${timeoutMs} ms${approvals}`;
+    why ??= `${canary.undecided} of the canary tasks did not finish within ${timeoutMs} ms${approvals}${absent}`;
   return why === undefined ? { canary } : { canary, stopped: 'canary', why };
 }
 

@@ -11,6 +11,7 @@ import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { deadLetterIdOf } from '../../core/queue/dead-letters/message.js';
 import { keyOf } from '../../core/queue/dead-letters/store.js';
 import { retiredText } from '../../core/queue/task/rules/of-workflow.js';
+import { offers } from '../../core/registry/contract.js';
 import { Ancestry, type AncestryStores } from '../../core/tasks/replay/ancestry.js';
 import { namesTasks, type Selection, type SelectionOptions, selectByTree } from './by-tree.js';
 import { type CanaryEnd, type EventEnds, judgeCanary, type ReplayedLetter } from './canary.js';
@@ -287,7 +288,12 @@ export class Replay {
         if (task === undefined) return { letter, how: 'completed' as const };
         const work = new StartedWork(this.#deps, letter, task);
         const how = (await Promise.race([work.failure(), late])) ?? 'completed';
-        return { letter, how, awaitingApproval: how === 'late' ? await work.awaitingApproval() : undefined };
+        if (how !== 'late') return { letter, how };
+        const capability = this.#options.to?.capability ?? letter.capability;
+        const agents = await this.#deps.agents.all();
+        const isOffered = agents.some((agent) => agent.status !== 'offline' && offers(agent, capability));
+        const unoffered = isOffered ? undefined : capability;
+        return { letter, how, awaitingApproval: await work.awaitingApproval(), unoffered };
       }),
     );
     this.#wake();

@@ -483,6 +483,7 @@ describe('every operation', () => {
     );
     expect(found.body.items[0]).toMatchObject({ agent: { agent_id: 'foreign' }, score: expect.any(Number) });
     expect((await call('searchCapabilities', { query: { capability: ['mill', 'weave'] } })).body.items).toEqual([]);
+    expect((await call('showOffer', { path: { capability: 'weave' } })).body.agents).toBe(1);
     expect((await call('agentHealth', { path: { agent_id: 'foreign' } })).body.status).toBe('active');
     expect((await call('drainAgent', { path: { agent_id: 'foreign' } })).body.draining).toBe(true);
     expect((await call('undrainAgent', { path: { agent_id: 'foreign' } })).body.draining).toBe(false);

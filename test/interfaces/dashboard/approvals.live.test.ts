@@ -54,6 +54,9 @@ describeInBrowser('the approvals inbox', () => {
       data: { channel: 'mail', copies: 3 },
     });
 
+    await page.getByText(/^Approved: Publish/).waitFor();
+    await page.getByText('The selected request is no longer waiting.').waitFor();
+    await page.keyboard.press('Enter');
     await detail.getByText('proposes to modify db').waitFor();
     for (const key of ['x', 'Enter']) await page.keyboard.press(key);
     await page.getByText('Give the reason for refusing').waitFor();
@@ -71,6 +74,44 @@ describeInBrowser('the approvals inbox', () => {
     await page.emulateMedia({ colorScheme: 'dark' });
     await page.setViewportSize({ width: 400, height: 800 });
     expect([await inaccessible(page), faults]).toEqual([[], []]);
+    await ann.stop();
+  });
+
+  it('decides only what the user has opened or acknowledged, and keeps drafts and lost responses', async () => {
+    const schema = z.object({ usd: z.number().default(55) });
+    const pay = workflow('pay', async (_, flow) => (await flow.decision('pay', { question: 'Pay?', schema })).data);
+    const twice = workflow('twice', async (_, flow) => [
+      await flow.approval('mail', { question: 'Send a test mail?' }),
+      (await flow.decision('drop', { question: 'Which database?', schema: z.string() })).data,
+    ]);
+    const ann = await agent('ann', [pay, twice]).start(client);
+    const [first, second] = [await client.submit(pay, {}), await client.submit(twice, {})];
+    const { page } = await visit(browser, `${http.api.url}/ui/approvals?item=${first.id}`);
+    const approve = page.getByRole('button', { name: 'Approve' });
+    await page.getByLabel('usd').fill('5');
+    await page.getByLabel('Comment').fill('only five');
+    await page.getByRole('link', { name: 'View execution' }).click();
+    await page.getByRole('complementary').waitFor();
+    await page.goBack();
+
+    await page.route('**/approve', (route) => route.fetch().then(() => route.abort()), { times: 1 });
+    await page.getByRole('region', { name: 'Selected request' }).getByRole('button', { name: 'Approve' }).click();
+    await page.getByText('The selected request is no longer waiting.').waitFor();
+    expect([await approve.count(), await client.result(first)]).toEqual([0, { usd: 5 }]);
+    await page.getByRole('button', { name: 'Send it again' }).click();
+    await page.getByText(/^Approved: Pay\? \(by you/).waitFor();
+
+    await page.goto(`${http.api.url}/ui/runs/${second.id}`);
+    await page.getByRole('region', { name: 'Send a test mail?' }).waitFor();
+    await client.approve(second, { key: 'mail', by: 'olga' });
+    await page.getByRole('region', { name: 'Which database?' }).waitFor();
+    expect(await approve.count()).toBe(0);
+    await page.getByRole('button', { name: 'I have read it' }).click();
+    await page.getByLabel('value').fill('staging');
+    await approve.click();
+    expect(await client.result(second)).toEqual([true, 'staging']);
+    const late = await http.ask(`POST /api/v1/tasks/${second.id}/refuse`, { body: { key: 'mail', reason: 'no' } });
+    expect(late.body).toMatchObject({ refused: false, earlier: { outcome: 'approved', by: 'olga', own: false } });
     await ann.stop();
   });
 
@@ -124,7 +165,9 @@ describeInBrowser('the approvals inbox', () => {
     const ben = await agent('ben', [clean]).start(client);
     await client.approve(task, { key: 'wake' });
     const changed = page.getByRole('region', { name: 'Delete 300 files?' });
-    await changed.getByRole('button', { name: 'I have read it again' }).click();
+    await changed.waitFor();
+    await page.getByRole('region', { name: "Approve 'wake'?" }).waitFor({ state: 'detached' });
+    await page.getByRole('button', { name: 'I have read it' }).click();
     await changed.getByRole('button', { name: 'Approve' }).click();
     expect(await client.result(task)).toBe(true);
     await ben.stop();

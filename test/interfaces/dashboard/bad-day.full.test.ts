@@ -45,12 +45,14 @@ describeInBrowser('the dashboard on a bad day', () => {
     expect(await inaccessible(page)).toEqual([]);
 
     await page.getByLabel('fee').fill('0');
+    await page.getByText('Nothing was sent.').waitFor({ state: 'detached' });
     await button(page, 'Approve').click();
-    await page.getByText(/^Not approved: refund asks again.*thirteen is unlucky/).waitFor();
+    await page.getByText(/^Not approved, and asked again.*thirteen is unlucky/).waitFor();
     await page.getByText(/The last approval was rejected/).waitFor();
     await page.getByLabel('usd').fill('.5');
+    await button(page, 'I have read it').click();
     await button(page, 'Approve').click();
-    await page.getByText('Approved: refund').waitFor();
+    await page.getByText("Approved: Approve 'pay'?").waitFor();
     expect(await client.result(task)).toEqual({ fee: 0, cc: '', usd: 0.5 });
 
     await page.getByRole('link', { name: 'Decided' }).click();
@@ -167,7 +169,7 @@ describeInBrowser('the dashboard on a bad day', () => {
     await page.getByLabel('Percentage of new work').fill('100');
     await button(page, 'Start the canary').click();
     await page.getByText('Enter a whole number from 1 to 99.').waitFor();
-    await button(page, 'Cancel').click();
+    await button(page, 'Back').click();
     expect((await client.releases.list()).find(({ status }) => status === 'current')?.name).toBe('two');
 
     // Without an event, the dashboard would reload only after 30 s.
@@ -227,5 +229,6 @@ describeInBrowser('the dashboard on a bad day', () => {
     await page.getByLabel('Reason for voting yes').fill('it works');
     await page.keyboard.press('Enter');
     await page.getByText('Your ballot was recorded: yes.').waitFor();
+    await button(page, 'Yes…').waitFor({ state: 'detached' });
   });
 });

@@ -17,6 +17,8 @@ it.each<[string, z.ZodType, string, unknown]>([
   ['an emptied string with a default', z.string().default('ops@shop.test'), '', { a: '' }],
   ['an emptied nullable number', z.number().nullable().default(5), '', { a: null }],
   ['an emptied list', z.array(z.string()).default(['ops']), '', { a: [] }],
+  ['an empty required string', z.string(), '', 'This field is required.'],
+  ['an empty required field that may be null', z.number().nullable(), '', 'This field is required.'],
   ['an emptied optional field', z.number().optional(), '', {}],
   ['an emptied number with a default', z.number().default(5), '', expect.stringContaining('the default 5')],
   ['an emptied address', z.email().default('ops@shop.test'), '', expect.stringContaining('does not match')],

@@ -42,10 +42,12 @@ describeInBrowser('the Now screen', () => {
     const { page } = await visit(browser, `${http.api.url}/ui`);
     const task = await fleet.client.submit('publish', {}, { requiresApproval: true });
     await page.getByRole('heading', { name: /^publish .*is waiting for approval$/ }).waitFor();
+    await page.getByRole('link', { name: 'Review' }).press('Enter');
+    await page.getByRole('button', { name: 'Approve' }).waitFor();
     await page.keyboard.press('a');
     await page.keyboard.press('Enter');
     expect(await fleet.client.result(task)).toBe('published');
-    await page.getByText('is waiting for approval').waitFor({ state: 'detached' });
+    await page.getByText('Approved: Run this task?').waitFor();
   });
 
   it("shows a handler's question, and approves with an answer", async () => {
@@ -57,23 +59,19 @@ describeInBrowser('the Now screen', () => {
       sentence: expect.stringContaining('Question: Ship 3 files?'),
       action: { do: 'approve', key: 'ship', question: 'Ship 3 files?' },
     });
-    await page.getByRole('button', { name: 'Answer…' }).click();
-    await page.getByLabel('Ship 3 files?').fill('only two');
-    await page.getByRole('button', { name: 'Approve with this answer' }).click();
-    expect(await fleet.client.result(task)).toBe(true);
-
-    const another = await fleet.client.submit('ship');
-    await page.goto(`${http.api.url}/ui/runs/${another.id}`);
+    await page.getByRole('link', { name: 'Review' }).click();
     const form = page.getByRole('region', { name: 'Ship 3 files?' });
     await form.getByLabel('Comment').fill('all of them');
     await form.getByRole('button', { name: 'Approve' }).click();
-    expect(await fleet.client.result(another)).toBe(true);
+    expect(await fleet.client.result(task)).toBe(true);
   });
 
   it('resumes a paused capability', async () => {
     await http.ask('POST /api/v1/queues/publish/pause');
     const { page } = await visit(browser, `${http.api.url}/ui`);
-    await page.getByRole('button', { name: 'Resume' }).click();
+    await page.getByRole('button', { name: 'Resume…' }).click();
+    await page.getByRole('button', { name: 'Resume', exact: true }).click();
+    await page.getByText('Resumed publish.').waitFor();
     await page.getByRole('button', { name: 'Resume' }).waitFor({ state: 'detached' });
     expect((await http.ask('GET /api/v1/queues')).body.items).toContainEqual(
       expect.objectContaining({ capability: 'publish', paused: false }),

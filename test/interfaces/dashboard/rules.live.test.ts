@@ -1,7 +1,10 @@
 // Dashboard logic: equivalent commands, and time formatting.
-import { ago, duration, markOf } from '../../../src/interfaces/dashboard/format.js';
+import { Unauthenticated } from '../../../src/core/access/errors.js';
+import { ago, costText, duration, markOf } from '../../../src/interfaces/dashboard/format.js';
+import { arranged } from '../../../src/interfaces/dashboard/message/rules.js';
 import { programs, runPrograms } from '../../../src/interfaces/dashboard/programs.js';
 import { rootFieldsOf } from '../../../src/interfaces/dashboard/root-fields.js';
+import { refusalText } from '../../../src/interfaces/dashboard/sign-in/refusal.js';
 
 describe('the equivalent request', () => {
   it('turns the typed budget and labels into request fields, flags and options', () => {
@@ -13,6 +16,10 @@ describe('the equivalent request', () => {
     });
     expect(rootFieldsOf({ budget: '', asks: true, labels: '' })).toEqual({});
     expect(() => rootFieldsOf({ budget: 'usd=five', asks: false, labels: '' })).toThrow(/^Budget: 'five'/);
+  });
+
+  it('refuses a label that is given twice', () => {
+    expect(() => rootFieldsOf({ budget: '', asks: false, labels: 'team=a, team=b' })).toThrow("'team' is given twice");
   });
 
   it('quotes text in generated commands', () => {
@@ -55,8 +62,26 @@ describe('formatting', () => {
     ]);
   });
 
+  it('keeps the digits of a custom unit', () => {
+    expect(costText({ gpu_hours: 12.5, gb: 0.0004 })).toBe('12.5 gpu_hours, 0.0004 gb');
+  });
+
   it('recognizes an approval', () => {
     expect(markOf('blocked', ['#approval'])).toEqual(['ask', 'awaiting approval']);
     expect(markOf('suspended', ['#approval:go'])).toEqual(['ask', 'awaiting approval']);
   });
+});
+
+it('words a refusal of credentials for a person', () => {
+  const revoked = `UNAUTHENTICATED: ${Unauthenticated('the API key is revoked').message}`.slice(0, 123);
+  const mistyped = Unauthenticated('the credentials are not an API key, and no token issuer is set').message;
+  expect([revoked, mistyped].map(refusalText)).toEqual([
+    'Your key or token was not accepted: the API key is revoked. Sign in with another.',
+    'This is not a valid key or token. Copy it again, in full.',
+  ]);
+});
+
+it("omits a provider's own parts from a message", () => {
+  const text = { type: 'text', text: 'Hello' };
+  expect(arranged([{ type: 'custom', kind: 'anthropic.message_start' }, text])).toEqual([{ part: text, below: [] }]);
 });

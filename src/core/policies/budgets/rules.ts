@@ -218,9 +218,15 @@ function roundUp(amount: number, digits = 2): number {
   return exact(Math.ceil(Number((amount / step).toPrecision(12))) * step);
 }
 
-/** The JSON Schema of an approver's data: new limits, none of them below the current one. */
-export const raiseSchemaOf = ({ limits }: StoredBudget): object => ({
+/** The JSON Schema of an approver's data: new limits, each above what is spent, and not below the current one. */
+export const raiseSchemaOf = ({ limits, spent }: StoredBudget): object => ({
   type: 'object',
-  properties: mapValues(limits, (limit) => ({ type: 'number', minimum: limit, maximum: MAX_LIMIT })),
+  properties: Object.fromEntries(
+    Object.entries(limits).map(([unit, limit]) => {
+      const used = amountOf(spent, unit);
+      const least = used < limit ? { minimum: limit } : { exclusiveMinimum: used };
+      return [unit, { type: 'number', ...least, maximum: MAX_LIMIT }];
+    }),
+  ),
   additionalProperties: false,
 });

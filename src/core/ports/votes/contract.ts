@@ -71,6 +71,8 @@ export const vote = z.strictObject({
   id: runId,
   /** What the voters decide. */
   question: z.string(),
+  /** The session that it was opened for. */
+  session: runId.optional(),
   /** The agents and people that may vote. */
   voters: z.array(identity),
   /** How many voters must vote yes. */

@@ -52,7 +52,7 @@ export class TaskApprovals {
       return true;
     if (question !== undefined) return false;
     if ((key ?? APPROVAL) !== APPROVAL) return false;
-    const note = `${by} refused it: ${reason}`;
+    const note = `${approver.byLabel ?? by} refused it: ${reason}`;
     const decision = await this.#decision(id, refusal);
     const ended = await tasks.cancel(id, {
       state: 'cancelled',

@@ -2,7 +2,9 @@
 // attempts and the task can be suspended between them.
 
 import { within } from '../../../base/async/within.js';
-import { propertyOf } from '../../../base/errors/record.js';
+import { clip } from '../../../base/clip.js';
+import { errorRecord, propertyOf } from '../../../base/errors/record.js';
+import { redactText } from '../../../base/telemetry/redact.js';
 import type { StepRun } from '../../data/output/segments.js';
 import { Interrupted } from '../../queue/task/errors.js';
 import { isFinal } from '../../tasks/contract.js';
@@ -22,6 +24,7 @@ import { encodeEffect, encodePartially, encodeValue } from './values.js';
 
 /** How long a failing attempt waits for code that may have lost a race. */
 const OUTRUN_MS = 10_000;
+const MAX_RETRY_MESSAGE = 300;
 /** Precedes the name of a step in the scope of its chunks. */
 export const STEP = 'step ';
 
@@ -221,7 +224,7 @@ export class CodeRunner {
         if (next === undefined) return this.#fail(step, { ...this.#deps.failure(name, error), ...about }, beganAt);
         await this.#deps.beforeRetry(name, error);
         const until = Math.ceil(now() + next.delayMs);
-        await history.append([{ kind: 'retry', step: name, ...next.tries, at: beganAt, until }]);
+        await history.append([{ kind: 'retry', step: name, ...next.tries, at: beganAt, until, error: outline(error) }]);
         return this.#deps.retryAt(name, until, () => this.start({ ...step, beganAt: undefined }));
       }
     }
@@ -298,4 +301,10 @@ export class CodeRunner {
     const { at, target, attempt = history.workflow.token - 1 } = interrupted;
     await history.append([{ kind: 'wait', step: name, for: 'step', at, target, attempt, undo: true }]);
   }
+}
+
+/** A step may be retried very often, so its history keeps little of each error. */
+function outline(thrown: unknown) {
+  const { code, message } = errorRecord(thrown);
+  return { code, message: clip(redactText(message), MAX_RETRY_MESSAGE) };
 }

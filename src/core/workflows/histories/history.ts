@@ -167,6 +167,8 @@ export interface RetryEntry {
   readonly rateLimited?: number;
   readonly at: number;
   readonly until: number;
+  /** Why the run failed. This is only for display. */
+  readonly error?: Pick<ErrorRecord, 'code' | 'message'>;
 }
 
 /** A node of a graph has begun or ended. This is only for display: a graph resumes from its own checkpoints. */

@@ -2,18 +2,30 @@
 
 import { approveCommand } from '../../../core/tasks/approvals/command.js';
 import type { ApprovalQuestion } from '../../../core/tasks/approvals/contract.js';
+import type { Action } from '../../../modules/collaboration/sessions/contract.js';
 import { actionText } from '../../../modules/collaboration/sessions/rules.js';
 import type { InboxItem } from '../../../modules/views/approvals/contract.js';
 
 /** One thing to approve or refuse. */
 export type Request =
   | ({ readonly task: string } & ApprovalQuestion)
-  | { readonly kind: 'action'; readonly session: string; readonly key: string; readonly question: string };
+  | {
+      readonly kind: 'action';
+      readonly session: string;
+      readonly key: string;
+      readonly question: string;
+      readonly parameters: object;
+    };
 
 export const requestsOf = (item: InboxItem): readonly Request[] =>
   item.type === 'task'
     ? item.questions.map((question) => ({ task: item.id, ...question }))
-    : [{ kind: 'action', session: item.session, key: item.action.id, question: actionText(item.action) }];
+    : [requestOfAction(item.session, item.action)];
+
+/** The request to decide a proposed action of a session. */
+export function requestOfAction(session: string, action: Action): Request {
+  return { kind: 'action', session, key: action.id, question: actionText(action), parameters: action.parameters };
+}
 
 export const KIND_LABELS: Readonly<Record<Request['kind'], string>> = {
   start: 'Before it runs',
@@ -28,7 +40,10 @@ export const KIND_LABELS: Readonly<Record<Request['kind'], string>> = {
 export const isOfGraph = ({ kind, key }: Request): boolean => kind === 'question' && /\([0-9a-f]{8}\)$/.test(key);
 
 /** The question in words. The input of a tool call, or a question in JSON, is separate unless it was shortened. */
-export function wordingOf({ kind, key, question }: Request): { readonly text: string; readonly input?: unknown } {
+export function wordingOf(request: Request): { readonly text: string; readonly input?: unknown } {
+  if (request.kind === 'action' && Object.keys(request.parameters).length > 0)
+    return { text: request.question, input: request.parameters };
+  const { kind, key, question } = request;
   if (question === undefined) return { text: kind === 'start' ? 'Run this task?' : `Approve '${key}'?` };
   const [, tool, input = /^[{[]/.test(question) ? question : ''] =
     (kind === 'tool' && /^Call (\S+) with (.*)\?$/s.exec(question)) || [];

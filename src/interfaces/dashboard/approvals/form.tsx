@@ -1,19 +1,81 @@
-// The form that approves or refuses one request. The inbox and the task panel both use it.
-import { useRef, useState } from 'preact/hooks';
-import { call, mayOperate } from '../api.js';
+// The forms that approve or refuse requests. Every decision in the dashboard is made here; reading.ts has the rule.
+import { useReducer, useRef } from 'preact/hooks';
+import { mayOperate } from '../api.js';
 import { Action, ErrorMessage, formatTime } from '../components.js';
+import { dropDrafts, useDraft } from '../drafts.js';
 import { FormControls, useForm } from '../form/form.js';
 import type { Draft } from '../form/model.js';
-import { callOf, isOfGraph, KIND_LABELS, type Request, wordingOf } from './answer.js';
+import { address } from '../router.js';
+import { isOfGraph, KIND_LABELS, type Request, wordingOf } from './answer.js';
 import './approvals.css';
-import { recount } from './count.js';
+import { decide } from './decide.js';
+import { type Reading, readingOf } from './reading.js';
+
+/** It is not the state of a component, because a screen may replace its panel without any action of the user. */
+let reading: Reading | undefined;
+
+function placeOf({ path, query } = address.value): string {
+  return JSON.stringify([path, ...['item', 'step', 'name'].map((name) => query.get(name))]);
+}
+
+address.subscribe((opened) => {
+  if (placeOf(opened) !== reading?.place) reading = undefined;
+});
+
+const idOf = (request: Request): string =>
+  JSON.stringify([request.kind === 'action' ? request.session : request.task, request.key]);
+
+interface FormsProps {
+  /** All open requests of what the screen shows. Render the component also if there are none. */
+  readonly requests: readonly Request[];
+  readonly onDecided: () => void;
+}
+
+/** A form for each request. A screen has at most one of these components. */
+export function ApprovalForms({ requests, onDecided }: FormsProps) {
+  const [, render] = useReducer<number, void>((renders) => renders + 1, 0);
+  const current = readingOf(reading, placeOf(), requests);
+  reading = current;
+  const enter = (state: Reading['state']): void => {
+    // The questions may have changed while a decision was being sent.
+    if (reading === current) reading = { ...current, state };
+    render();
+  };
+  const answered = (): void => {
+    enter('answered');
+    onDecided();
+  };
+  if (requests.length === 0)
+    return current.state === 'changed' ? <p class="soft">The request that was shown here is no longer open.</p> : null;
+  return (
+    <>
+      {current.state !== 'read' && mayOperate() && (
+        <div class="approval changed" role="alert">
+          <p>
+            {current.state === 'changed'
+              ? 'This is not the question that was shown here before. Read it before you decide.'
+              : 'Your answer was sent.'}
+          </p>
+          <button type="button" onClick={({ detail }) => detail > 1 || enter('read')}>
+            I have read it
+          </button>
+        </div>
+      )}
+      {requests.map((request) => (
+        <ApprovalForm key={idOf(request)} request={request} isRead={current.state === 'read'} onDecided={answered} />
+      ))}
+    </>
+  );
+}
 
 interface Props {
   readonly request: Request;
-  readonly onDecided: (isApproved: boolean) => void;
+  readonly isRead: boolean;
+  readonly onDecided: () => void;
 }
 
-export function ApprovalForm({ request, onDecided }: Props) {
+function ApprovalForm(props: Props) {
+  const { request } = props;
   const { text, input } = wordingOf(request);
   const { risk, rejected, expires_at: expiresAt } = request.kind === 'action' ? {} : request;
   return (
@@ -27,7 +89,7 @@ export function ApprovalForm({ request, onDecided }: Props) {
       <p class="asked">{text}</p>
       {input !== undefined && <pre>{JSON.stringify(input, null, 2)}</pre>}
       {rejected !== undefined && <ErrorMessage>The last approval was rejected: {rejected}</ErrorMessage>}
-      {mayOperate() && <Controls request={request} onDecided={onDecided} />}
+      {mayOperate() && <Controls {...props} />}
     </section>
   );
 }
@@ -35,38 +97,32 @@ export function ApprovalForm({ request, onDecided }: Props) {
 /** The last answer that was sent. If it is rejected, the form returns with it instead of the defaults. */
 let sent: { readonly to: string; readonly draft: Draft } | undefined;
 
-function Controls({ request, onDecided }: Props) {
-  const { task, schema, needs_data: needsData = false, risk, rejected } = request.kind === 'action' ? {} : request;
-  const id = JSON.stringify([task, request.key]);
-  const form = useForm(schema, rejected !== undefined && sent?.to === id ? sent.draft : {}, !needsData);
-  const [comment, setComment] = useState('');
+function Controls({ request, isRead, onDecided }: Props) {
+  const { schema, needs_data: needsData = false, rejected } = request.kind === 'action' ? {} : request;
+  const id = idOf(request);
+  const form = useForm(schema, rejected !== undefined && sent?.to === id ? sent.draft : {}, {
+    isOptional: !needsData,
+    name: id,
+  });
+  const [comment, setComment] = useDraft(`${id} comment`, '');
   const commentField = useRef<HTMLTextAreaElement>(null);
-  const shown = JSON.stringify([request.question, risk, schema]);
-  const [seen, setSeen] = useState(shown);
 
-  const decide = async (isApproved: boolean): Promise<void> => {
+  const send = async (isApproved: boolean): Promise<void> => {
     if (!isApproved && comment.trim() === '') {
       commentField.current?.focus();
       throw new Error('Give the reason for refusing.');
     }
-    const { path, body } = callOf(request, {
-      isApproved,
-      comment: comment.trim(),
-      data: isApproved && schema !== undefined ? form.take() : undefined,
+    const data = isApproved && schema !== undefined ? form.take() : undefined;
+    await decide(request, { isApproved, comment: comment.trim(), data }, () => {
+      sent = { to: id, draft: form.draft };
+      dropDrafts(id, `${id} comment`);
+      onDecided();
     });
-    const { approved, refused } = await call<{ approved?: boolean; refused?: boolean }>('POST', path, body);
-    if (approved === false || refused === false)
-      throw new Error('Nothing was decided: the question has changed, has expired or was already answered.');
-    sent = { to: id, draft: form.draft };
-    recount();
-    onDecided(isApproved);
   };
   return (
     <div class="schema">
       {request.kind === 'budget' && <p class="soft">To set other totals, enter them here.</p>}
-      {schema !== undefined && (
-        <FormControls form={form} label={`Answer, as JSON that matches ${JSON.stringify(schema)}`} />
-      )}
+      {schema !== undefined && <FormControls form={form} label="Answer, as JSON" />}
       <label>
         {isOfGraph(request) && schema === undefined ? 'Answer' : 'Comment'}
         <textarea
@@ -78,17 +134,10 @@ function Controls({ request, onDecided }: Props) {
           onInput={(event) => setComment(event.currentTarget.value)}
         />
       </label>
-      {seen === shown ? (
-        <div key="decide" class="actions left">
-          <Action label="Approve" main shortcut="a" run={() => decide(true)} />
-          <Action label="Refuse" shortcut="x" run={() => decide(false)} />
-        </div>
-      ) : (
-        <div key="changed">
-          <ErrorMessage>The question has changed since you opened it.</ErrorMessage>
-          <button type="button" data-key="a" onClick={() => setSeen(shown)}>
-            I have read it again
-          </button>
+      {isRead && (
+        <div class="actions left">
+          <Action label="Approve" main shortcut="a" run={() => send(true)} />
+          <Action label="Refuse" shortcut="x" run={() => send(false)} />
         </div>
       )}
     </div>

@@ -56,13 +56,21 @@ function Decision(decision: PastDecision) {
     comment,
     data,
     rejected,
+    unchecked,
   } = decision;
   return (
     <li>
-      <Mark kind={OUTCOME_MARKS[outcome]} />
+      <Mark kind={unchecked ? 'wait' : OUTCOME_MARKS[outcome]} />
       <span>
         {outcome !== 'expired' && <span title={by}>{label} </span>}
-        {{ approved: 'approved', refused: 'refused', rejected: 'answered', expired: 'The request expired in' }[outcome]}{' '}
+        {
+          {
+            approved: unchecked ? 'answered' : 'approved',
+            refused: 'refused',
+            rejected: 'answered',
+            expired: 'The request expired in',
+          }[outcome]
+        }{' '}
         <a href={at(task === undefined ? ['sessions', session] : ['runs', task])} data-row>
           <b>{name}</b>
         </a>
@@ -72,7 +80,8 @@ function Decision(decision: PastDecision) {
       </span>
       {question !== undefined && <span class="soft gist">{question}</span>}
       {comment !== undefined && <q>{comment}</q>}
-      {data !== undefined && <code>{JSON.stringify(data)}</code>}
+      {data !== undefined && <code>As entered: {JSON.stringify(data)}</code>}
+      {unchecked && <span class="soft gist">No agent has checked this answer.</span>}
       {rejected !== undefined && <span class="field-problem">Not accepted: {rejected}</span>}
     </li>
   );

@@ -1,5 +1,7 @@
 // The approvals screen: the waiting requests on the left, and the selected one with its context on the right.
-import { useEffect, useRef, useState } from 'preact/hooks';
+
+import { useEffect, useRef } from 'preact/hooks';
+import type { SessionRecord } from '../../../modules/collaboration/sessions/contract.js';
 import type { Inbox, InboxItem } from '../../../modules/views/approvals/contract.js';
 import type { TaskDetails } from '../../../modules/views/details/contract.js';
 import { taskRequests } from '../../../modules/views/details/requests.js';
@@ -11,11 +13,10 @@ import { Conversation } from '../panel/conversation.js';
 import { Value } from '../panel/value.js';
 import { address, at, setQuery } from '../router.js';
 import { listUrl } from '../scope/scope.js';
-import { commandOf, KIND_LABELS, type Request, requestsOf, wordingOf } from './answer.js';
+import { commandOf, KIND_LABELS, requestsOf, wordingOf } from './answer.js';
 import { setWaiting, waiting } from './count.js';
-import { ApprovalForm } from './form.js';
+import { ApprovalForms } from './form.js';
 import { History } from './history.js';
-import { type Decided, Outcome } from './outcome.js';
 
 export function Approvals() {
   const isHistory = address.value.query.has('history');
@@ -40,7 +41,6 @@ function Waiting({ children: tabs }: { readonly children: preact.ComponentChild 
   const items = inbox.data?.items ?? [];
   const id = query.get('item') ?? items[0]?.id;
   const selected = items.find((item) => item.id === id);
-  const [decided, setDecided] = useState<Decided | undefined>(undefined);
   const list = useRef<HTMLUListElement>(null);
   const detail = useRef<HTMLDivElement>(null);
   useEffect(() => {
@@ -48,13 +48,12 @@ function Waiting({ children: tabs }: { readonly children: preact.ComponentChild 
     // The selection is kept in the URL, so that another request never replaces the one that the user is reading.
     if (selected !== undefined && !query.has('item')) setQuery({ item: selected.id });
   }, [inbox.data, query]);
-  const onDecided = (item: InboxItem, request: Request, isApproved: boolean): void => {
-    setDecided({ name: item.name, request, isApproved });
+  // The next request gets the focus, but only the user opens it.
+  const onDecided = (item: InboxItem): void => {
     inbox.reload();
     if (requestsOf(item).length > 1) return;
     const place = items.indexOf(item);
     const next = items[place + 1] === undefined ? place - 1 : place + 1;
-    if (items[next] !== undefined) setQuery({ item: items[next].id });
     list.current?.querySelectorAll('a')[next]?.focus({ preventScroll: true });
   };
   return (
@@ -66,8 +65,7 @@ function Waiting({ children: tabs }: { readonly children: preact.ComponentChild 
               ? 'Nothing is waiting for approval.'
               : `${count(total, 'request is', 'requests are')} waiting for approval.`}
           </h1>
-          <p class="soft notice" role="status">
-            {decided !== undefined && <Outcome key={decided} {...decided} />}
+          <p class="soft notice">
             {caller.value !== undefined && !mayOperate() && 'Deciding requires the operator role.'}
           </p>
           {tabs}
@@ -94,12 +92,15 @@ function Waiting({ children: tabs }: { readonly children: preact.ComponentChild 
             </div>
             <div ref={detail}>
               {selected !== undefined ? (
-                <Detail key={id} item={selected} onDecided={(...how) => onDecided(selected, ...how)} />
+                <Detail key={id} item={selected} onDecided={() => onDecided(selected)} />
               ) : (
-                items.length > 0 && (
+                id !== undefined && (
                   <p class="soft">
-                    The selected request is no longer waiting
-                    {(cursor ?? next) !== undefined && ', or is on another page'}.
+                    The selected request is no longer waiting. It was answered or withdrawn, or has expired.
+                    {(cursor ?? next) !== undefined && ' It may also be on another page.'}{' '}
+                    <a href={at(id.includes('/') ? ['sessions', id.split('/')[0]!] : ['runs', id])}>
+                      See what happened
+                    </a>
                   </p>
                 )
               )}
@@ -128,16 +129,13 @@ function Row({ item }: { readonly item: InboxItem }) {
   );
 }
 
-function Detail({
-  item,
-  onDecided,
-}: {
-  readonly item: InboxItem;
-  readonly onDecided: (request: Request, isApproved: boolean) => void;
-}) {
+function Detail({ item, onDecided }: { readonly item: InboxItem; readonly onDecided: () => void }) {
   const requests = requestsOf(item);
   const isTask = item.type === 'task';
   const details = useLoad<TaskDetails>(isTask ? taskRequests(item.id).details.path : undefined);
+  const session = useLoad<SessionRecord>(
+    isTask ? undefined : `/api/v1/collaboration/sessions/${encodeURIComponent(item.session)}`,
+  );
   return (
     <section aria-label="Selected request">
       <h2>{item.name}</h2>
@@ -153,10 +151,12 @@ function Detail({
             {name}: {value}
           </span>
         ))}
-      {requests.map((request) => (
-        <ApprovalForm key={request.key} request={request} onDecided={(isApproved) => onDecided(request, isApproved)} />
-      ))}
-      {!isTask && <Value label="Parameters" value={item.action.parameters} />}
+      <ApprovalForms requests={requests} onDecided={onDecided} />
+      {session.data?.outcome !== undefined && (
+        <p class="explained">
+          Its session has ended, so the action may no longer be wanted. Outcome: {session.data.outcome}
+        </p>
+      )}
       <WithData of={details}>
         {({ task, conversation }) => (
           <>

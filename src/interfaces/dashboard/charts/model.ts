@@ -5,7 +5,7 @@ import type {
   Charts,
   Percentiles,
 } from '../../../modules/views/throughput/charts/contract.js';
-import { costText, duration } from '../format.js';
+import { amountText, costText, duration } from '../format.js';
 
 export type Percentile = keyof Percentiles;
 export const PERCENTILES: readonly Percentile[] = ['p50', 'p95', 'p99'];
@@ -105,7 +105,7 @@ export function chartsOf({ total, groups, other, period_ms }: Charts, { by, only
   };
   const cost = (unit: string): Chart => {
     const read = (point: ChartPoint): number => (Object.hasOwn(point.cost, unit) ? point.cost[unit]! : 0);
-    const format = unit === 'usd' ? (usd: number) => costText({ usd }) : number;
+    const format = unit === 'usd' ? (usd: number) => costText({ usd }) : amountText;
     const chart = sum(unit === 'usd' ? 'Cost' : `Usage in ${unit}`, 'Reported by handlers,', unit, read);
     return { ...chart, scale: 'amount', format, headline: `${format(read(subject.overall))} in total` };
   };

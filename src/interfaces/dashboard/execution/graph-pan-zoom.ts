@@ -6,11 +6,13 @@ import type { Point } from './graph-layout.js';
 const MAX_SCALE = 2;
 /** A graph opens at no smaller scale, so that its text is legible. */
 const LEGIBLE = 0.8;
+/** On a narrower screen, that scale would cut off even a small graph. */
+const PHONE_WIDTH = 600;
 
 /** `fit`: the scale at which the whole content is visible. */
 export function usePanZoom(element: RefObject<HTMLElement | null>, fit: number) {
   const [chosen, setChosen] = useState<number | 'fit'>();
-  const scale = chosen === 'fit' ? fit : (chosen ?? Math.max(fit, LEGIBLE));
+  const scale = chosen === 'fit' ? fit : (chosen ?? (innerWidth < PHONE_WIDTH ? fit : Math.max(fit, LEGIBLE)));
   const nextScroll = useRef<Point | undefined>(undefined);
   useLayoutEffect(() => {
     if (nextScroll.current !== undefined) element.current!.scrollTo(nextScroll.current.x, nextScroll.current.y);

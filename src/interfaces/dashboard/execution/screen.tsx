@@ -47,7 +47,13 @@ function Loaded({
 }: LoadedExecution & { readonly id: string; readonly reload: () => void }) {
   const { query } = address.value;
   const selection = { task: id, step: query.get('step') ?? undefined, name: query.get('name') ?? undefined };
-  const selected = selectedItem(tree, selection) ?? (id === execution.root ? defaultItem(tree) : undefined);
+  // Once the user works in the panel, it keeps its task, so that no other one comes under the same button.
+  const kept = useRef('');
+  const automatic = () => tree.byId.get(kept.current) ?? defaultItem(tree);
+  const selected = selectedItem(tree, selection) ?? (id === execution.root ? automatic() : undefined);
+  const keep = (): void => {
+    kept.current = selected?.node.id ?? '';
+  };
   // The panel also shows a task that the tree omits.
   const task = selected?.node.task ?? selected?.node.id ?? id;
   const details = useRef<HTMLDivElement>(null);
@@ -66,7 +72,7 @@ function Loaded({
     <div class="execution">
       <Summary execution={execution} tree={tree} reload={reload} />
       <Views execution={execution} tree={tree} selected={selected} />
-      <div class="execution-details" ref={details}>
+      <div class="execution-details" ref={details} onPointerDownCapture={keep} onKeyDownCapture={keep}>
         <Panel task={task} execution={execution} node={selected?.node} />
       </div>
     </div>

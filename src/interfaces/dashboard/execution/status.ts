@@ -25,6 +25,8 @@ export function statusOf(node: ExecutionNode): readonly [Mark, string] {
   if (node.undone) return ['off', node.state === 'dead' ? 'failed, superseded' : 'undone'];
   if (node.outcome !== undefined)
     return [OUTCOME_MARKS[node.outcome], node.kind === 'event' ? 'timed out' : node.outcome];
+  if (node.unread === 'answered') return ['wait', 'answered, waiting for an agent'];
+  if (node.unread === 'expired') return ['late', 'expired'];
   if (node.skipped) return SKIPPED;
   if (node.state === 'dead') return ['dead', 'failed'];
   if (node.state === 'expired') return ['off', 'no longer stored'];

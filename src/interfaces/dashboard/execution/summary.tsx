@@ -1,15 +1,19 @@
 // The top of the execution screen: what ran, how it ended, why it failed and what it cost.
+
 import type { ComponentChildren } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { Budget } from '../../../core/policies/budgets/contract.js';
+import type { Run } from '../../../core/tasks/contract.js';
 import { FORK_LABEL } from '../../../core/workflows/histories/fork-label.js';
 import type { Execution } from '../../../modules/views/executions/contract.js';
 import { save } from '../api.js';
 import { recount } from '../approvals/count.js';
-import { Action, Ago, Mark, post } from '../components.js';
+import { Action, Ago, Mark } from '../components.js';
 import { ConversationLink } from '../conversations/link.js';
 import { costText, count, duration, type Mark as MarkKind } from '../format.js';
 import { useLoad } from '../load.js';
+import { Actions } from '../panel/actions.js';
+import { runOffers } from '../panel/offers.js';
 import { at } from '../router.js';
 import { saved } from '../saved.js';
 import { type Fold, titleOfFold } from './folds.js';
@@ -39,6 +43,8 @@ export function Summary({ execution, tree, reload }: LoadedExecution & { readonl
   const [mark, word] = overallStatus(execution);
   const [elapsed, ran] = [duration(total.duration_ms), duration(total.running_ms)];
   const path = `/api/v1/runs/${encodeURIComponent(root)}`;
+  const isRun = !tree.byId.has(root);
+  const run = useLoad<Run>(isRun ? path : undefined).data;
   return (
     <div class="execution-summary">
       <div class="execution-title">
@@ -50,13 +56,21 @@ export function Summary({ execution, tree, reload }: LoadedExecution & { readonl
           {state !== 'running' && `Execution ${state}`}
         </span>
         <span class="soft">
-          {!tree.byId.has(root) && (
+          {isRun && (
             <>
               run <span class="mono">{root}</span>,{' '}
             </>
           )}
           started <Ago at={startedAt} />
         </span>
+        {run?.replaced_by !== undefined && (
+          <span class="soft">
+            replaced by{' '}
+            <a class="mono" href={at(['runs', run.replaced_by])}>
+              {run.replaced_by}
+            </a>
+          </span>
+        )}
         {saved === undefined && (
           <Forks id={root} original={labels[FORK_LABEL]} isWorkflow={tree.byId.get(root)?.node.kind === 'workflow'} />
         )}
@@ -70,16 +84,8 @@ export function Summary({ execution, tree, reload }: LoadedExecution & { readonl
         )}
         <div class="actions">
           {labels.conversation !== undefined && <ConversationLink id={labels.conversation} />}
-          {live && !tree.byId.has(root) && (
-            <Action
-              label="Cancel the run…"
-              confirm="Cancel all unfinished tasks of this run?"
-              run={() => post(`${path}/cancel`).then(reload)}
-            />
-          )}
-          {saved === undefined && (
-            <Action label="Save as a file" forAll run={() => save(`${path}/export`, `${root}.html`)} />
-          )}
+          {live && isRun && <Actions task={root} offers={runOffers(root)} reload={reload} />}
+          <Action label="Save as a file" needs="viewer" run={() => save(`${path}/export`, `${root}.html`)} />
         </div>
       </div>
       <dl class="execution-figures">
@@ -89,6 +95,12 @@ export function Summary({ execution, tree, reload }: LoadedExecution & { readonl
         <Figure label="Tasks" value={total.tasks.toLocaleString('en')}>
           {countsText(total.states)}
         </Figure>
+        {run?.priority !== undefined && <Figure label="Priority" value={run.priority} />}
+        {run?.repairs !== undefined && (
+          <Figure label="Repairs" value={<a href={at(['runs', root], { view: 'history' })}>{run.repairs}</a>}>
+            replayed, skipped or completed
+          </Figure>
+        )}
         <Cost execution={execution} />
         {unit !== undefined && costliest !== undefined && tree.items.length > 1 && (
           <Figure
@@ -123,7 +135,7 @@ function pathText(item: Item, fold?: Fold): string {
 interface FigureProps {
   readonly label: string;
   readonly value: ComponentChildren;
-  readonly children: ComponentChildren;
+  readonly children?: ComponentChildren;
 }
 
 const Figure = ({ label, value, children }: FigureProps) => (

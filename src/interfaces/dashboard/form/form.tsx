@@ -1,7 +1,9 @@
 // The one form for submissions, approvals and corrections: a control for each field of a JSON Schema, or the whole as JSON.
+
 import { useId, useMemo, useState } from 'preact/hooks';
+import { useDraft } from '../drafts.js';
 import './form.css';
-import { type Draft, type Field, fieldsOf, type Reading, read, readField, textOf } from './model.js';
+import { type Draft, type Field, fieldsOf, type Reading, read, readField, textOf, withBlank } from './model.js';
 
 export interface Form extends Reading {
   readonly schema: unknown;
@@ -13,8 +15,15 @@ export interface Form extends Reading {
   take(isForced?: boolean): unknown;
 }
 
-export function useForm(schema: unknown, first: Draft = {}, isOptional = false): Form {
-  const [draft, setDraft] = useState(first);
+interface FormOptions {
+  /** A form that is left empty has the value undefined. */
+  readonly isOptional?: boolean;
+  /** The name under which useDraft() keeps the input. */
+  readonly name?: string;
+}
+
+export function useForm(schema: unknown, first: Draft = {}, { isOptional = false, name }: FormOptions = {}): Form {
+  const [draft, setDraft] = useDraft(name, first);
   const [showsAll, setShowsAll] = useState(false);
   const reading = useMemo(() => read(schema, draft, isOptional), [JSON.stringify(schema), draft, isOptional]);
   const take = (isForced = false): unknown => {
@@ -38,7 +47,11 @@ export function FormControls({ form, label, heading }: FormProps) {
   const { schema, fields, json, value, draft, setDraft, problems, defaults, showsAll } = form;
   const problemOf = (name: string | undefined, isEdited: boolean) =>
     isEdited || showsAll || draft.start !== undefined ? problems.get(name) : undefined;
-  const canSwitch = form.isComplete && fieldsOf(schema, value) !== undefined;
+  // The switch must lose no text.
+  const isLossless = fields?.every(
+    (field) => textOf(field, draft) === '' || 'value' in readField(field, textOf(field, draft)),
+  );
+  const canSwitch = (isLossless ?? form.isComplete) && fieldsOf(schema, value) !== undefined;
   const other: Draft = fields === undefined ? { start: value } : { json: JSON.stringify(value, null, 2) ?? '' };
   return (
     <>
@@ -58,11 +71,18 @@ export function FormControls({ form, label, heading }: FormProps) {
               field={field}
               text={textOf(field, draft)}
               set={(text) => setDraft({ ...draft, typed: new Map(draft.typed).set(field.name, text) })}
+              setBlank={() => setDraft(withBlank(schema, draft, field))}
               problem={problemOf(field.name, draft.typed?.has(field.name) === true)}
             />
           ))}
           <Problem>{problemOf(undefined, false)}</Problem>
         </>
+      )}
+      {fields === undefined && Object.keys(Object(schema)).some((keyword) => keyword !== '$schema') && (
+        <details class="hint">
+          <summary>Schema</summary>
+          <pre>{JSON.stringify(schema, null, 2)}</pre>
+        </details>
       )}
       {defaults.length > 0 && <p class="hint">These defaults will be added: {defaults.join(', ')}.</p>}
       {!form.isChecked && <p class="hint">The dashboard cannot apply this schema. The receiver checks the value.</p>}
@@ -120,7 +140,11 @@ function emptyLabel({ empty }: Field): string {
   return empty.value === undefined ? 'not set' : empty.value === '' ? 'empty string' : JSON.stringify(empty.value);
 }
 
-function FieldControl({ field, ...props }: ControlProps & { readonly field: Field }) {
+function FieldControl({
+  field,
+  setBlank,
+  ...props
+}: ControlProps & { readonly field: Field; readonly setBlank: () => void }) {
   const { name, kind, isRequired, about, choices } = field;
   const control = useControl(props);
   const placeholder = emptyLabel(field);
@@ -153,6 +177,11 @@ function FieldControl({ field, ...props }: ControlProps & { readonly field: Fiel
         />
       )}
       <Problem of={control.id}>{props.problem}</Problem>
+      {props.problem !== undefined && props.text === '' && 'problem' in field.empty && field.blank !== undefined && (
+        <button type="button" class="link hint" onClick={setBlank}>
+          Use {field.blank === null ? 'null' : 'an empty string'}
+        </button>
+      )}
       {(about !== '' || type) && (
         <p class="hint">
           {[about, type && `Sent as ${type}.${type === 'a number' ? ' For a string, add quotes.' : ''}`]

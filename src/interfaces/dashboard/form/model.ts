@@ -1,7 +1,7 @@
 // The fields of a form, and the value that their texts stand for. Pure functions.
 //
 // Invariant: the value is exactly what the form displays. Each text is either converted without loss or has a problem,
-// and an empty field is omitted only if no default would take its place.
+// an empty field is omitted only if no default would take its place, and a required one is never filled in.
 import { isRecord } from '../../../base/is-record.js';
 import { intendedSchema } from '../../../base/json/intended-schema.js';
 import type { ReadJson } from '../../../base/json/parse.js';
@@ -21,6 +21,8 @@ export interface Field {
   readonly choices: ReadonlyMap<string, unknown>;
   /** What the empty field stands for. The value undefined omits it. */
   readonly empty: ReadJson;
+  /** The empty value that its type allows. A required field has it only if the user chooses it. */
+  readonly blank: '' | null | undefined;
 }
 
 export interface Draft {
@@ -84,6 +86,7 @@ function fieldOf(name: string, shape: Shape, isRequired: boolean, given: unknown
     initial: isEmpty ? '' : (label ?? text),
     choices,
     empty,
+    blank: shape.isNullable ? null : shape.types.includes('string') && choices.size === 0 ? '' : undefined,
   };
 }
 
@@ -102,10 +105,10 @@ function choicesOf({ choices, isNullable }: Shape): Map<string, unknown> {
 
 function emptyOf({ own: { default: fallback }, types, choices, isNullable }: Shape, isRequired: boolean): ReadJson {
   if (!isRequired && (fallback === undefined || isBlank(fallback))) return { value: undefined };
-  if (choices === undefined) {
+  if (choices === undefined && fallback !== undefined) {
     if (isNullable) return { value: null };
     if (types.includes('string')) return { value: '' };
-    if (types.includes('array') && fallback !== undefined) return { value: [] };
+    if (types.includes('array')) return { value: [] };
   }
   return { problem: emptyText(fallback) };
 }
@@ -130,9 +133,35 @@ const valueAt = (value: unknown, path: readonly string[]): unknown =>
 const shownDefaults = (root: Schema): Schema =>
   Object.fromEntries(defaultsIn(root, root, {}).map(({ path, fallback }) => [path[0], fallback]));
 
+function isScalar(root: Schema): boolean {
+  const intended = intendedSchema(root);
+  return root.$defs === undefined && ['string', 'number', 'choice'].includes(kindOf(shapeOf(intended, intended)));
+}
+
+/** The draft in which this field has its empty value. */
+export function withBlank(published: unknown, draft: Draft, { name, blank }: Field): Draft {
+  const root: Schema = Object(published);
+  return { ...draft, start: isScalar(root) ? blank : { ...Object(draft.start ?? root.default), [name]: blank } };
+}
+
 /** `isOptional`: a form that is left empty has the value undefined. */
 export function read(published: unknown, draft: Draft, isOptional = false): Reading {
   const root: Schema = Object(published);
+  if (draft.json !== undefined || !isScalar(root)) return readValue(root, draft, isOptional);
+  // A string, number or choice is shown as the only field of an object.
+  const { $schema, ...value } = root;
+  const object = {
+    ...($schema !== undefined && { $schema }),
+    type: 'object',
+    properties: { value },
+    required: ['value'],
+  };
+  const start = draft.start === undefined ? undefined : { value: draft.start };
+  const reading = readValue(object, { ...draft, start }, isOptional);
+  return { ...reading, value: Object(reading.value).value };
+}
+
+function readValue(root: Schema, draft: Draft, isOptional: boolean): Reading {
   const start = draft.start === undefined ? root.default : draft.start;
   const fields = draft.json === undefined ? fieldsOf(root, start) : undefined;
   const json = draft.json ?? JSON.stringify(start, null, 2) ?? draft.blank ?? '';

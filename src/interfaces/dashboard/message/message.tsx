@@ -1,5 +1,5 @@
 // The parts of a message of the AI SDK: text, reasoning, tool calls, approvals, sub-agents, files and sources.
-import { SUBTASK } from '../../../core/data/output/markers.js';
+import { BUDGET, SUBTASK } from '../../../core/data/output/markers.js';
 import { isToolPart, toolNameOf, type UiPart } from '../../../integrations/ai/web/builder.js';
 import { Mark } from '../components.js';
 import { count, type Mark as MarkKind } from '../format.js';
@@ -63,6 +63,14 @@ function Part({ part, below, depth }: Placed & { readonly depth: number }) {
           ) : (
             (DECISIONS.get(data.state) ?? `Approval ${textOf(data.state)}`)
           )}
+        </p>
+      );
+    case BUDGET:
+      return (
+        <p class="soft">
+          {data.state === 'waiting'
+            ? `The budget asks for more: ${textOf(data.question)}`
+            : `Budget ${textOf(data.state)}`}
         </p>
       );
     case SUBTASK:

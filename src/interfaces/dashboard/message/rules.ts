@@ -8,6 +8,8 @@ export interface Placed {
   readonly below: UiPart[];
 }
 
+/** A custom part is the provider's own record, such as 'anthropic.message_start'. */
+const UNSHOWN = ['step-start', 'custom'];
 const OF_CALLS = ['data-approval', 'data-agent', SUBTASK];
 
 /** Moves each part about a tool call under that call. Steps may use the same id: it takes the last call before it, if any. */
@@ -19,7 +21,7 @@ export function arranged(parts: readonly unknown[]): Placed[] {
     if (isToolPart(part)) calls.set(part.toolCallId, placed);
     const call = OF_CALLS.includes(part.type) ? calls.get(Object(part.data).toolCallId ?? part.id) : undefined;
     call?.below.push(part);
-    return call === undefined && part.type !== 'step-start';
+    return call === undefined && !UNSHOWN.includes(part.type);
   });
 }
 

@@ -1,10 +1,12 @@
 // The buttons and the commands of a task's or step's actions. Only roles that may use them see them.
+
 import type { previewWorkflowRewind } from '../../operations/workflows.js';
 import { call, mayOperate } from '../api.js';
 import { commandOf, type Request } from '../approvals/answer.js';
 import { Action, ask, Code } from '../components.js';
 import { mayReplay, replayOne } from '../letter-actions.js';
 import { useLoad } from '../load.js';
+import { report } from '../result.js';
 import { at, go } from '../router.js';
 import type { ResponseOf } from '../types.js';
 import type { Context } from './context.js';
@@ -19,17 +21,28 @@ export function useRewindOffers(context: Context | undefined): Offer[] {
   return data === undefined ? [] : rewindOffers(context!, data);
 }
 
-export function Actions({ offers, reload }: { readonly offers: readonly Offer[]; readonly reload: () => void }) {
+interface ActionsProps {
+  /** The task or run that the actions are about. */
+  readonly task: string;
+  readonly offers: readonly Offer[];
+  readonly reload: () => void;
+}
+
+export function Actions({ task, offers, reload }: ActionsProps) {
   if (!mayOperate() || offers.length === 0) return null;
-  const perform = async ({ path, body, prompt, reasonPrompt, letter, startsWorkflow }: Offer): Promise<void> => {
+  const perform = async ({ path, done, body, prompt, reasonPrompt, letter, startsWorkflow }: Offer): Promise<void> => {
     const answer = prompt === undefined ? '' : await ask(prompt.text, prompt);
     if (answer === undefined) return;
-    if (letter !== undefined) return (await mayReplay(letter)) ? replayOne(body!(answer)).then(reload) : undefined;
+    if (letter !== undefined)
+      return (await mayReplay(letter))
+        ? replayOne(body!(answer), { text: done, link: at(['runs', task]) }).then(reload)
+        : undefined;
     const reason = reasonPrompt && (await ask(reasonPrompt.text, reasonPrompt));
     if (reasonPrompt !== undefined && reason === undefined) return;
     const response = await call<never>('POST', path, { ...body?.(answer), ...(reasonPrompt && { reason }) });
     if (startsWorkflow) go(at(['runs', (response as { workflow_id: string }).workflow_id]));
     else reload();
+    report({ text: done, link: at(['runs', task]) });
   };
   const { letter, filters } = offers.find((offer) => offer.letter !== undefined) ?? {};
   return (

@@ -28,10 +28,11 @@ export function Failure({ error, cause }: FailureProps) {
   );
 }
 
-export function ErrorBox({ error }: { readonly error: ShownError }) {
+export function ErrorBox({ error, title }: { readonly error: ShownError; readonly title?: string }) {
   const [innermost, ...around] = causesOf(error);
   return (
     <Box>
+      {title !== undefined && <h3>{title}</h3>}
       <Message error={innermost} />
       {around.map((each, i) => (
         <Folded key={i} label={`Passed on as: ${each.message}`} error={each} />

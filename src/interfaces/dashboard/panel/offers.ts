@@ -12,6 +12,8 @@ import type { Context } from './context.js';
 
 export interface Offer {
   readonly label: string;
+  /** The sentence that reports its success. */
+  readonly done: string;
   readonly command: string;
   readonly path: string;
   /** `answer`: what the user has typed at the prompt. Throws an Error if it is invalid. */
@@ -43,6 +45,7 @@ export function taskOffers(details: TaskDetails, context: Context | undefined, s
   const verb = workflow?.paused ? 'resume' : 'pause';
   const pause = {
     label: workflow?.paused ? 'Resume' : 'Pause',
+    done: `${workflow?.paused ? 'Resumed' : 'Paused'} the workflow ${task.id}.`,
     command: `muster workflow ${verb} ${task.id}`,
     path: pathOf('workflows', task.id, verb),
     isMain: workflow?.paused,
@@ -54,10 +57,41 @@ export function taskOffers(details: TaskDetails, context: Context | undefined, s
     ...(why.action === undefined || isStarved ? [] : suggested(why.action, task, scope)),
     ...awaitedEvents(task).map((event) => send(task.id, event)),
     ...(workflow === undefined || isEnded(task) ? [] : [pause]),
+    ...(REPRIORITIZABLE.includes(task.status) ? [priorityOffer(task.id, 'task')] : []),
     ...resolve(task),
     ...cancel(details, context),
   ];
 }
+
+const REPRIORITIZABLE: readonly string[] = ['blocked', 'scheduled', 'limited', 'ready', 'dispatched', 'retrying'];
+
+function priorityOffer(id: string, of: 'task' | 'run'): Offer {
+  return {
+    label: of === 'run' ? 'Priority of the run…' : 'Change priority…',
+    done: `Changed the priority of the ${of} ${id}.`,
+    command: `muster task priority ${id} P1`,
+    path: pathOf('tasks', id, 'priority'),
+    body: (text) => ({ priority: text.toUpperCase() }),
+    prompt: {
+      text: `New priority of this ${of}, from P0 (most urgent) to P3`,
+      kind: 'line',
+      ok: 'Change',
+      check: (text) => (/^p[0-3]$/i.test(text) ? undefined : 'Enter P0, P1, P2 or P3.'),
+    },
+  };
+}
+
+/** The actions on a whole unfinished run. */
+export const runOffers = (id: string): Offer[] => [
+  priorityOffer(id, 'run'),
+  {
+    label: 'Cancel the run…',
+    done: `Cancelled the run ${id}.`,
+    command: `muster task cancel ${id}`,
+    path: pathOf('runs', id, 'cancel'),
+    prompt: { text: 'Cancel all unfinished tasks of this run?', kind: 'sure', ok: 'Cancel the run' },
+  },
+];
 
 export function stepOffers({ task }: TaskDetails, context: Context, name: string): Offer[] {
   const isAwaited = context.node.state === 'suspended' && awaitedEvents(task).includes(name);
@@ -70,6 +104,7 @@ const awaitedEvents = ({ waiting_for: targets }: Task): readonly string[] =>
 
 const send = (id: string, event: string): Offer => ({
   label: `Send '${event}'…`,
+  done: `Sent '${event}' to ${id}.`,
   command: `muster workflow send ${id} ${quoted(event)}`,
   path: pathOf('workflows', id, 'events'),
   body: (text) => ({ event, ...(text !== '' && { data: JSON.parse(text) }) }),
@@ -89,6 +124,7 @@ function resolve({ id, key, status, reason, retired_by, waiting_for }: Task): Of
   return [
     {
       label: 'Skip…',
+      done: `Skipped ${id}.`,
       command: `muster task skip ${id} --reason REASON`,
       path: pathOf('tasks', id, 'skip'),
       body: (text) => ({ reason: text }),
@@ -100,6 +136,7 @@ function resolve({ id, key, status, reason, retired_by, waiting_for }: Task): Of
     },
     {
       label: 'Complete…',
+      done: `Stored the result of ${id}.`,
       command: `muster task complete ${id} --result JSON --reason REASON`,
       path: pathOf('tasks', id, 'complete'),
       body: (text) => ({ result: JSON.parse(text || 'null') }),
@@ -125,6 +162,7 @@ function cancel({ task, workflow }: TaskDetails, context: Context | undefined): 
   return [
     {
       label: `${label}…`,
+      done: `Requested the cancellation of ${task.id}.`,
       command: `muster task cancel ${task.id}`,
       path: pathOf('tasks', task.id, 'cancel'),
       prompt: { text: `Cancel ${what}?${open === 0 ? '' : ' Detached tasks continue.'}`, kind: 'sure', ok: label },
@@ -155,6 +193,7 @@ function restore(context: Context, again: readonly string[]): Offer[] {
   return [
     {
       label: isCheckpoint ? 'Restore to this checkpoint…' : 'Restore to after this step…',
+      done: `Restored ${workflow} to '${context.node.name}'.`,
       command: `muster workflow restore ${workflow} ${step}`,
       path: pathOf('workflows', workflow, 'restore'),
       body: () => ({ step }),
@@ -171,6 +210,7 @@ function fork(context: Context, again: readonly string[]): Offer[] {
   return [
     {
       label: isCheckpoint ? 'Fork at this checkpoint…' : 'Fork after this step…',
+      done: `This is the new fork of ${workflow}.`,
       command: `muster workflow fork ${workflow} ${step}`,
       path: pathOf('workflows', workflow, 'forks'),
       body: () => ({ step }),
@@ -192,6 +232,7 @@ function raise({ task, budget, questions }: TaskDetails): Offer[] {
   return [
     {
       label: replay ? 'Raise the budget and replay…' : 'Raise the budget…',
+      done: `Raised the budget of ${budget.root}.`,
       command: `muster budget raise ${budget.root} ${doubled.join(' ')}${replay ? ' --replay' : ''}`,
       path: pathOf('budgets', budget.root, 'raise'),
       body: (text) => ({ limits: budgetOf(text), replay }),
@@ -216,6 +257,7 @@ function suggested(action: WhyAction, task: Task, scope: Scope | undefined): Off
       return [
         {
           label: action.letter === id ? 'Replay' : 'Replay the cause',
+          done: `Replayed ${action.letter}.`,
           command: `muster dlq replay ${action.letter}`,
           path: '/api/v1/dead-letters/replay',
           body: () => ({ select: { ...filters, ids: [action.letter] } }),
@@ -227,6 +269,7 @@ function suggested(action: WhyAction, task: Task, scope: Scope | undefined): Off
       return [
         {
           label: `Resume ${action.capability}`,
+          done: `Resumed ${action.capability}.`,
           command: `muster queue resume ${action.capability}`,
           path: pathOf('queues', action.capability, 'resume'),
           isMain: true,
@@ -236,6 +279,7 @@ function suggested(action: WhyAction, task: Task, scope: Scope | undefined): Off
       return [
         {
           label: 'Close the breaker…',
+          done: `Closed the breaker ${action.breaker}.`,
           command: `muster breaker close ${quoted(action.breaker)} --reason REASON`,
           path: pathOf('breakers', action.breaker, 'close'),
           body: (reason) => ({ reason }),
@@ -246,6 +290,7 @@ function suggested(action: WhyAction, task: Task, scope: Scope | undefined): Off
       return [
         {
           label: `Undrain ${action.agent}`,
+          done: `${action.agent} takes tasks again.`,
           command: `muster agent drain ${action.agent} --undo`,
           path: pathOf('agents', action.agent, 'undrain'),
         },

@@ -1,4 +1,5 @@
 // The streamed output and the log of a task. Both are polled from a cursor, since writing them emits no event.
+
 import type { ComponentChildren } from 'preact';
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { ChunkEntry, StreamEntry } from '../../../core/data/output/contract.js';
@@ -10,6 +11,7 @@ import { nextRequest, taskRequests } from '../../../modules/views/details/reques
 import { get, Problem } from '../api.js';
 import { Message, tailOf } from '../message/message.js';
 import { partsOf } from '../message/output.js';
+import { isTenant } from '../scope/scope.js';
 import './output.css';
 import { saved } from '../saved.js';
 import type { Page } from '../types.js';
@@ -148,7 +150,11 @@ function withLines(before: readonly LogLine[], lines: readonly LogLine[]): LogLi
 }
 
 /** `hasWaited`: the task was resumed after a wait, so the numbers of its attempts do not count failures. */
-export function Logs({ hasWaited, ...props }: Props & { readonly hasWaited: boolean }) {
+export const Logs = (props: LogsProps) => (isTenant() ? null : <LogLines {...props} />);
+
+type LogsProps = Props & { readonly hasWaited: boolean };
+
+function LogLines({ hasWaited, ...props }: LogsProps) {
   const { items } = useChannel(props, 'logs', withLines);
   if (items.length === 0) return null;
   return (

@@ -6,7 +6,7 @@ import type { StepDetails, TaskDetails } from '../../../modules/views/details/co
 import { stepRequest } from '../../../modules/views/details/requests.js';
 import type { ExecutionNode } from '../../../modules/views/executions/contract.js';
 import { stepName } from '../../../modules/views/executions/step-names.js';
-import { ApprovalForm } from '../approvals/form.js';
+import { ApprovalForms } from '../approvals/form.js';
 import { formatTime, WithData } from '../components.js';
 import { statusOf } from '../execution/status.js';
 import { isMark } from '../execution/tree.js';
@@ -16,7 +16,7 @@ import { Actions, Commands, useRewindOffers } from './actions.js';
 import type { Context } from './context.js';
 import { Conversation, ModelFacts } from './conversation.js';
 import { Fact, Trace } from './facts.js';
-import { Failure } from './failure.js';
+import { ErrorBox, Failure } from './failure.js';
 import { Figures, Heading } from './heading.js';
 import { isEnded, stepOffers } from './offers.js';
 import { Logs, Output } from './output.js';
@@ -37,7 +37,7 @@ export function StepView({ details, context, reload }: Props) {
   // The name of a node may be shortened, and the history has a prefix for the steps of a plain handler.
   const stored = node.id.slice(task.id.length + 1);
   const name = stored.startsWith('#') ? (stepName({ kind: 'step', name: stored }) ?? node.name) : stored;
-  const isWaiting = node.state === 'suspended';
+  const isWaiting = node.state === 'suspended' && node.unread === undefined;
   const asked = isWaiting && node.kind === 'approval' ? questions : [];
   // The key of a graph's question is not its name.
   const own = asked.filter(({ key }) => key === name);
@@ -50,13 +50,12 @@ export function StepView({ details, context, reload }: Props) {
       <Heading name={node.name} state={stateOf(node)} context={context} />
       <Figures context={context} attempts={node.attempts?.toString()} />
       <Failure error={step?.error ?? node.error} cause={context.cause} />
+      {node.retried !== undefined && <ErrorBox error={node.retried.error} title="The last attempt that was retried" />}
       {node.undone && (
         <p class="explained">The workflow no longer uses this step: it was undone, repeated or restored.</p>
       )}
-      {requests.map((request) => (
-        <ApprovalForm key={request.key} request={request} onDecided={reload} />
-      ))}
-      <Actions offers={offers} reload={reload} />
+      <ApprovalForms requests={requests} onDecided={reload} />
+      <Actions task={task.id} offers={offers} reload={reload} />
       <WithData of={loaded}>{(found) => <Outcome {...found} name={name} />}</WithData>
       {conversation.length > 0 && <Conversation task={task.id} turns={conversation} />}
       {turn === undefined && <Output task={task} step={name} />}
@@ -81,7 +80,7 @@ function stateOf(node: ExecutionNode): readonly [Mark, string] {
   return isMark(node) && !node.undone ? ['done', node.kind === 'checkpoint' ? node.kind : ''] : statusOf(node);
 }
 
-function Outcome({ name, step, conversation }: StepDetails & { readonly name: string }) {
+function Outcome({ name, step, conversation, by_label: label }: StepDetails & { readonly name: string }) {
   if (step === undefined || modelResultOf(name, step.output) !== undefined) return null;
   const { kind, question, decision, output, output_blob, state } = step;
   const tool = toolResultOf(name, output);
@@ -91,7 +90,7 @@ function Outcome({ name, step, conversation }: StepDetails & { readonly name: st
   return (
     <>
       <Value label="Question" value={question} />
-      <Value label="Decision" value={decision && decisionText(decision)} />
+      <Value label="Decision" value={decision && decisionText({ ...decision, by: label ?? decision.by })} />
       <Value label="Data" value={decision?.data} />
       <Value label="Input" value={tool?.input ?? asked} />
       {decision === undefined && (

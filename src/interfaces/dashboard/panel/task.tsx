@@ -6,7 +6,7 @@ import type { Task } from '../../../core/tasks/contract.js';
 import { attemptsBegun, countedAttempt, deathsOf, repairsOf } from '../../../core/tasks/rules/attempt-count.js';
 import type { TaskDetails } from '../../../modules/views/details/contract.js';
 import { caller } from '../api.js';
-import { ApprovalForm } from '../approvals/form.js';
+import { ApprovalForms } from '../approvals/form.js';
 import { Ago } from '../components.js';
 import { count, markOfTask, patternOf, titleOf } from '../format.js';
 import { at } from '../router.js';
@@ -39,7 +39,11 @@ export function TaskView({ details, context, reload }: Props) {
   const isOnlyAttempt = attempts.length === 1 && attempts[0]!.error.message === error?.message;
   return (
     <>
-      <Heading name={hasOwnName ? context.node.name : titleOf(task)} state={markOfTask(task)} context={context} />
+      <Heading
+        name={hasOwnName ? context.node.name : titleOf(task)}
+        state={markOfTask(task, questions.length > 0)}
+        context={context}
+      />
       <Figures context={context} attempts={isPassedOn ? undefined : attemptsText(task)} cost={task.cost} />
       <Failure error={task.status === 'cancelled' ? undefined : error} cause={context?.cause} />
       <Why details={details} isPassedOn={isPassedOn} />
@@ -53,10 +57,8 @@ export function TaskView({ details, context, reload }: Props) {
           <progress max="1" value={progress.fraction} aria-label="Progress" /> {progress.note}
         </p>
       )}
-      {requests.map((request) => (
-        <ApprovalForm key={request.key} request={request} onDecided={reload} />
-      ))}
-      <Actions offers={offers} reload={reload} />
+      <ApprovalForms requests={requests} onDecided={reload} />
+      <Actions task={id} offers={offers} reload={reload} />
       {conversation !== undefined && <Conversation task={id} turns={conversation} />}
       <Value
         label="Input"

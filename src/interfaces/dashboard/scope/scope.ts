@@ -5,6 +5,9 @@ import { address } from '../router.js';
 /** Whether the credentials are restricted, so that the API refuses everything about the whole fleet. */
 export const isScoped = (): boolean => caller.value?.scope !== undefined;
 
+/** The credentials of a tenant can read no logs, and cannot search the text of dead letters. */
+export const isTenant = (): boolean => caller.value?.scope?.tenants !== undefined;
+
 /** The API requires one of the values that the credentials allow, so the first is the default. */
 export function chosen(name: string, allowed: readonly string[] | undefined): string | undefined {
   const named = address.value.query.get(name) || undefined;
@@ -25,3 +28,6 @@ export function listUrl(path: string, query: Readonly<Record<string, string | nu
   const given = Object.entries({ ...query, tenant: currentTenant() }).filter(([, value]) => value !== undefined);
   return `${path}?${new URLSearchParams(given as [string, string][])}`;
 }
+
+/** Qualifies a sentence about an empty list. */
+export const ofTenant = (): string => (currentTenant() === undefined ? '' : ` for the tenant '${currentTenant()}'`);

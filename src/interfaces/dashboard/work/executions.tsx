@@ -3,7 +3,7 @@ import type { ListedExecution } from '../../../modules/views/search/contract.js'
 import { EXECUTION_STATES } from '../../../modules/views/search/rules.js';
 import { Ago, Elapsed, Table } from '../components.js';
 import { at } from '../router.js';
-import { currentTenant } from '../scope/scope.js';
+import { currentTenant, ofTenant } from '../scope/scope.js';
 import { NameCell, StateCell } from './cells.js';
 import { CAPABILITY, type Field, FilterBar, LABEL, SINCE } from './filter-bar.js';
 import { inList, type View } from './filters.js';
@@ -56,11 +56,12 @@ export function Executions({ view }: { readonly view: View }) {
 const None = ({ view }: { readonly view: View }) =>
   view.filters.length === 0 ? (
     <p>
-      Nothing has been submitted yet. <a href={at(['submit'])}>Submit a task</a>
+      Nothing has been submitted yet{ofTenant()}. <a href={at(['submit'])}>Submit a task</a>
     </p>
   ) : (
     <p>
-      No execution matches. <a href={urlOf(inList('tasks', view))}>Search steps and subtasks too</a>
+      No execution matches{ofTenant()}. Inputs are not searched.{' '}
+      <a href={urlOf(inList('tasks', view))}>Search steps and subtasks too</a>
     </p>
   );
 

@@ -2,12 +2,12 @@
 import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
 import { useLoad } from '../load.js';
 import { at } from '../router.js';
-import { letterFilters, listUrl } from '../scope/scope.js';
+import { isTenant, letterFilters, listUrl } from '../scope/scope.js';
 import type { Page } from '../types.js';
 import { type Filter, valuesOf } from './filters.js';
 
 export function MatchingLetters({ filters }: { readonly filters: readonly Filter[] }) {
-  const [text] = valuesOf(filters, 'text');
+  const [text] = isTenant() ? [] : valuesOf(filters, 'text');
   const { capability } = letterFilters();
   const { data } = useLoad<Page<DeadLetter>>(text && listUrl('/api/v1/dead-letters', { capability, text, limit: 10 }));
   if (!data?.items.length) return null;

@@ -99,6 +99,7 @@ export class Votes {
     const outcome = await ports.votes.open({
       id,
       question: spec.question,
+      session: spec.session,
       ...ownedBy(this.#deps.callerContext.ownerOfNew),
       voters,
       quorum,
@@ -306,6 +307,7 @@ export function toVote(stored: StoredVote, ballots?: readonly StoredBallot[]): V
     opened_by: openedBy,
     opened_at: isoTime(openedAt),
     closes_at: isoTime(closesAt),
+    ...(stored.session !== undefined && { session: stored.session }),
     ...ownedBy(stored.tenant),
     ...marked(stored.untrusted),
   };

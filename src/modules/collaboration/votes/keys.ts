@@ -30,6 +30,7 @@ export type VoteKeys = KeysOf<typeof voteKeys>;
 export const VOTE = defineHash('VOTE', {
   question: text('q', 'the question'),
   tenant: text('tn', 'the tenant of the task that opened it'),
+  session: text('se', 'the session that it was opened for'),
   voters: json('v', 'JSON list of the voters'),
   quorum: text('qu', 'majority, unanimous or threshold'),
   thousandths: number('th', 'for a threshold: the fraction of voters that must vote yes, in thousandths'),

@@ -11,11 +11,13 @@
 --   voters: JSON list
 --   tenant | ''
 --   untrusted: JSON | ''
+--   session | ''
 -- Reply: "opened" | "repeated": opened before with the same digest | "conflict": with a different digest
 
 -- @include common
 
 local id, question, quorum, thousandths, opened_by, timeout_ms, digest, voters, tenant, untrusted = unpack(ARGV, 4, 13)
+local session = ARGV[14]
 local key = KEY.vote(id)
 local vote = HMGET(key, VOTE.opened_at, VOTE.digest)
 if vote.opened_at then return digest ~= '' and vote.digest == digest and 'repeated' or 'conflict' end
@@ -49,6 +51,7 @@ if thousandths ~= '' then redis.call('HSET', key, VOTE.thousandths, thousandths)
 if digest ~= '' then redis.call('HSET', key, VOTE.digest, digest) end
 if tenant ~= '' then redis.call('HSET', key, VOTE.tenant, tenant) end
 if untrusted ~= '' then redis.call('HSET', key, VOTE.untrusted, untrusted) end
+if session ~= '' then redis.call('HSET', key, VOTE.session, session) end
 local place = place_of(id, now)
 for _, voter in ipairs(names) do
   redis.call('HSET', KEY.ballots(id), voter, '')

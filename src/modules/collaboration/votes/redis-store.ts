@@ -22,6 +22,8 @@ export interface NewVote extends Terms, Marked {
   readonly question: string;
   /** The tenant of the task that opens it. */
   readonly tenant?: string | undefined;
+  /** The session that it is opened for. */
+  readonly session?: string | undefined;
   readonly voters: readonly string[];
   readonly openedBy: string;
   /** The maximum time that the vote stays open. */
@@ -106,7 +108,7 @@ export class VoteStore {
   async open(vote: NewVote): Promise<'opened' | 'repeated' | 'conflict'> {
     const { id, question, quorum, thousandths, openedBy, timeoutMs, digest, voters } = vote;
     const terms = [quorum, thousandths ?? '', openedBy, timeoutMs, digest ?? ''];
-    const about = [vote.tenant ?? '', JSON.stringify(vote.untrusted) ?? ''];
+    const about = [vote.tenant ?? '', JSON.stringify(vote.untrusted) ?? '', vote.session ?? ''];
     const answer = await this.#run('open', [id, question, ...terms, jsonForLua(voters), ...about]);
     return answer as 'opened' | 'repeated' | 'conflict';
   }
@@ -220,6 +222,7 @@ function toVote(id: string, hash: Hash): StoredVote {
     openedBy: stored.opened_by!,
     openedAt: stored.opened_at!,
     closesAt: stored.closes_at!,
+    ...(stored.session !== undefined && { session: stored.session }),
     ...ownedBy(stored.tenant),
     ...marked(untrusted as Untrusted | undefined),
     ...(decision === undefined

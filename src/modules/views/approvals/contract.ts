@@ -58,6 +58,15 @@ export const pastDecision = gives(
     comment: z.string().optional(),
     data: json.optional().meta({ description: 'The data that the approver gave, without secrets.' }),
     rejected: z.string().optional().meta({ description: 'Why the handler rejected that data.' }),
+    unchecked: z.literal(true).optional().meta({ description: 'The handler has not read and accepted that data.' }),
   }),
 );
 export type PastDecision = z.infer<typeof pastDecision>;
+
+/** The decision that an approval had before a request to decide it. */
+export const earlierDecision = pastDecision.pick({ at: true, by: true, by_label: true }).extend({
+  outcome: z.enum(['approved', 'refused']),
+  own: z.boolean().meta({ description: 'True if the caller made it, as when a request is repeated.' }),
+});
+/** The decision that an approval had before a request to decide it. */
+export type EarlierDecision = z.infer<typeof earlierDecision>;

@@ -8,6 +8,7 @@ import { costText } from '../../../core/policies/costs/report.js';
 import { APPROVAL } from '../../../core/queue/task/rules/reserved-keys.js';
 import { type About, whichAreAbout } from '../../../core/tasks/about.js';
 import { actionText } from '../../collaboration/sessions/rules.js';
+import { readHistories } from '../executions/histories.js';
 import { ownName } from '../tree/names.js';
 import { readPaths } from '../tree/paths.js';
 import type { PastDecision } from './contract.js';
@@ -26,7 +27,7 @@ const MAX_READ = 10 * PAGE;
 
 /** Newest first. `before` and `next` are ids of journal entries. A page with `next` may be short or empty. */
 export async function readDecisions(
-  stores: Pick<InboxStores, 'journal' | 'tasks' | 'sessions'>,
+  stores: Pick<InboxStores, 'journal' | 'tasks' | 'sessions' | 'workflows'>,
   limit: number,
   before?: string,
   { tenant, labels, sourceId }: About = {},
@@ -54,6 +55,16 @@ export async function readDecisions(
   // The id of an expired task may have been used again.
   const own = tasks.filter((task) => tenant === undefined || task.tenant === tenant);
   const names = new Map(own.map((task) => [task.id, paths.get(task.id) ?? ownName(task)]));
+  const withData = new Set(entries.flatMap(({ object, details }) => (details?.data === undefined ? [] : object)));
+  const { histories } = await readHistories(
+    stores.workflows,
+    own.filter(({ id }) => withData.has(id)),
+  );
+  /** The step of an approval stays open until its code has accepted the data. */
+  const isUnchecked = ({ object, at, details }: JournalEntry): boolean =>
+    [...(histories.get(object)?.steps.values() ?? [])].some(
+      ({ approval, since }) => approval?.key === details?.key && since !== undefined && since <= Date.parse(at),
+    );
   const items = entries.map(async (entry): Promise<PastDecision> => {
     const { id, at, actor: by, action, reason, details: { actor_label: label, data, lapse } = {} } = entry;
     const rejected = rejections.reasons.get(id);
@@ -70,6 +81,7 @@ export async function readDecisions(
       ...(reason !== undefined && { comment: reason }),
       ...(data !== undefined && { data: data as PastDecision['data'] }),
       ...(rejected !== undefined && { rejected }),
+      ...(data !== undefined && rejected === undefined && isUnchecked(entry) && { unchecked: true }),
     };
   });
   return { items: await Promise.all(items), ...(next && { next }) };

@@ -74,6 +74,7 @@ export type TaskDetails = z.infer<typeof taskDetails>;
 export const stepDetails = gives(
   'StepDetails',
   z.strictObject({
+    by_label: z.string().optional().meta({ description: 'The label of the API key that decided its approval.' }),
     step: workflowStep.optional().meta({ description: 'Absent if the entry is not the end of a step.' }),
     conversation: z.array(turn).optional().meta({
       description:

@@ -51,6 +51,13 @@ const node = z.strictObject({
   outcome: z.enum(['approved', 'refused', 'expired']).optional().meta({
     description: 'How an approval ended. `expired` is also set for a wait for an event.',
   }),
+  unread: z.enum(['answered', 'expired']).optional().meta({
+    description: 'The approval takes no decision any more, but no agent has resumed its task yet.',
+  }),
+  retried: z
+    .strictObject({ error: z.strictObject({ code: z.string(), message: z.string() }) })
+    .optional()
+    .meta({ description: 'For a step: its latest attempt that failed and was retried.' }),
   capability: z.string().optional(),
   model: z.string().optional(),
   attempts: z.int().optional().meta({ description: 'Set if there are several. Resuming after a wait is not counted.' }),

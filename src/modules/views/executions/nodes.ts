@@ -18,6 +18,8 @@ import { newStep, type StepRecord } from './step-record.js';
 export interface History {
   readonly workflow: Pick<StoredWorkflow, 'isHidden' | 'doing' | 'startedAt'>;
   readonly steps: ReadonlyMap<string, StepRecord>;
+  /** When each approval whose step is still open was answered, by key. */
+  readonly answers?: ReadonlyMap<string, number>;
 }
 
 export interface TaskCosts {
@@ -77,7 +79,8 @@ export function stepNodes(task: TreeTask, own: ExecutionNode, history: History, 
   const started = new Map<string, { step: StepRecord; number: number; isLatest: boolean }>();
   const all: Segment[] = [];
   for (const [step, since] of withProgress(task, history)) {
-    const segments = stepSegments(step, since, end, tree);
+    const closed = since === undefined || isFinal(task.status) ? undefined : closingOf(step, history, end);
+    const segments = stepSegments(step, since, end, tree, closed?.at);
     const name = stepName(step);
     let latest: string | undefined;
     for (const [id, number] of step.tasks) {
@@ -88,6 +91,7 @@ export function stepNodes(task: TreeTask, own: ExecutionNode, history: History, 
     if (name !== undefined || step.kind === 'task') all.push(...segments);
     if (name === undefined || (latest !== undefined && tree.tasks.has(latest))) continue;
     const node = stepNode(task, step, name, since, segments, end);
+    if (closed !== undefined) node.unread = closed.how;
     nodes.set(step.name, node);
     if (!isCode(step)) continue;
     // Nodes of different subgraphs may have the same name.
@@ -101,6 +105,15 @@ export function stepNodes(task: TreeTask, own: ExecutionNode, history: History, 
     node.parent = (step && !isCircular(step, history) && around(step)?.id) || task.id;
   }
   return { nodes: [...nodes.values()], byCode, started, around };
+}
+
+/** How and when an approval has stopped taking decisions. undefined: it still does, or the step is no approval. */
+function closingOf({ approval }: StepRecord, { answers }: History, now: number) {
+  if (approval === undefined) return undefined;
+  const { key, until = Number.POSITIVE_INFINITY } = approval;
+  const at = answers?.get(key);
+  if (at !== undefined) return { how: 'answered', at } as const;
+  return until <= now ? ({ how: 'expired', at: until } as const) : undefined;
 }
 
 /** once() may be called with its own key. */
@@ -164,6 +177,7 @@ function stepNode(
   if (step.outcome !== undefined && since === undefined) node.outcome = step.outcome;
   if (attempts !== undefined) node.attempts = attempts;
   if (step.isUndone && since === undefined) node.undone = true;
+  if (step.retried !== undefined) node.retried = { error: step.retried };
   if (state === 'dead') node.error = { ...step.error!, origin: true };
   return node;
 }

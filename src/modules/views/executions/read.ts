@@ -7,6 +7,7 @@ import { isFinal, isSkipped, type Run } from '../../../core/tasks/contract.js';
 import { findRoot } from '../../../core/tasks/views/list.js';
 import { type Pattern, pattern } from '../../automation/patterns/contract.js';
 import { readMembers } from '../tree/read.js';
+import { withAnswers } from './answers.js';
 import { assemble } from './assemble.js';
 import type { Execution } from './contract.js';
 import { readHistories } from './histories.js';
@@ -29,8 +30,12 @@ export async function readExecution(stores: Stores, id: string): Promise<Executi
   ]);
   const { tasks } = members;
   if (tasks.length === 0) return undefined;
-  const { histories, isTruncated } = await readHistories(stores.workflows, tasks);
-  const [patterns, nowMs] = await Promise.all([readPatterns(stores, tasks), stores.now()]);
+  const { histories: recorded, isTruncated } = await readHistories(stores.workflows, tasks);
+  const [histories, patterns, nowMs] = await Promise.all([
+    withAnswers(stores.tasks, tasks, recorded),
+    readPatterns(stores, tasks),
+    stores.now(),
+  ]);
   const assembled = assemble({ tasks, histories, patterns, taskCosts, stepCosts, nowMs }, { wanted: id });
   const top = tasks.filter((task) => task.parent === undefined);
   return {

@@ -129,8 +129,17 @@ function activityOf(kind: StepRecord['kind']): What {
   return isWait ? waiting(kind) : RUNNING;
 }
 
-/** `since`: when its run in progress began, if any. `end`: the end of its task, or the time of the read. */
-export function stepSegments(step: StepRecord, since: number | undefined, end: number, span: Span): Segment[] {
+/**
+ * `since`: when its run in progress began, if any. `end`: the end of its task, or the time of the read. `closedAt`: since
+ * when its wait has lacked only an agent.
+ */
+export function stepSegments(
+  step: StepRecord,
+  since: number | undefined,
+  end: number,
+  span: Span,
+  closedAt?: number,
+): Segment[] {
   const { kind, runs, pause } = step;
   const what = activityOf(kind);
   const isOpen = since !== undefined && (since <= end || runs.length === 0);
@@ -144,8 +153,8 @@ export function stepSegments(step: StepRecord, since: number | undefined, end: n
   }
   if (isOpen) {
     track.skipTo(since);
-    track.until(pause?.at ?? end, what, numbered(attempts));
-    track.until(end, waiting(undefined));
+    track.until(closedAt ?? pause?.at ?? end, what, numbered(attempts));
+    track.until(end, closedAt === undefined ? waiting(undefined) : QUEUED);
   }
   return track.segments(what);
 }

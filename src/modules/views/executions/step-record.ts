@@ -25,6 +25,10 @@ export interface StepRecord {
   taskBegan?: Record<string, number>;
   /** How an approval ended, or that the wait for an event expired. */
   outcome?: RecordedDecision['outcome'] | undefined;
+  /** For an approval: its key, and when it expires. */
+  approval?: { readonly key: string; readonly until: number | undefined } | undefined;
+  /** The error of the latest run that was retried. */
+  retried?: Cause | undefined;
   /** The last MAX_RUNS. */
   readonly runs: StepRun[];
   attempts: number;

@@ -13,6 +13,8 @@ export class StepLog {
   length = 0;
   /** The position and time of each end of a step. */
   readonly #ends: [number: number, at: number][] = [];
+  /** The position of the latest restore or fork. No code runs across one. */
+  #restored = 0;
   readonly #labels = new Labels();
   readonly #nodes = new GraphNodes(this.steps);
 
@@ -62,6 +64,7 @@ export class StepLog {
       // A timer that began before the point of the restore continues.
       if (isAfter || (step.since !== undefined && step.kind !== 'sleep')) invalidate(step, at);
     }
+    this.#restored = this.length;
     this.#mark('restore', isFork ? `forked ${to === 0 ? 'at' : 'after'} ${point}` : `restored to ${point}`, at);
   }
 
@@ -72,7 +75,7 @@ export class StepLog {
     addRun(step, { from: at, to: at, isFailed: false });
   }
 
-  #wait({ step: name, for: kind, at, target, role, label }: WaitEntry): void {
+  #wait({ step: name, for: kind, at, until, target, role, label }: WaitEntry): void {
     const step = this.#named(name, kind);
     this.#labels.read({ name, label });
     step.label = this.#labels.of(name);
@@ -85,6 +88,7 @@ export class StepLog {
     step.since ??= at;
     step.began ??= this.length - 1;
     step.outcome = undefined;
+    if (kind === 'approval' && target !== undefined) step.approval = { key: target, until };
     step.number = this.length;
     step.error = undefined;
     step.within ??= this.#nodes.askerOf(name);
@@ -95,11 +99,12 @@ export class StepLog {
     }
   }
 
-  #retry({ step: name, at, until }: RetryEntry, storedAt: number): void {
+  #retry({ step: name, at, until, error }: RetryEntry, storedAt: number): void {
     const step = this.#named(name, 'step');
     addRun(step, { from: step.since ?? at, to: storedAt, isFailed: true, retryAt: until });
     step.began ??= this.#lastEndBefore(at);
     step.since = until;
+    step.retried = error && causeOf(error);
     step.number = undefined;
   }
 
@@ -123,7 +128,7 @@ export class StepLog {
 
   /** Code begins without an entry. The engine keeps the times within one history consistent. */
   #lastEndBefore(startedAt: number): number {
-    return this.#ends.findLast(([, at]) => at <= startedAt)?.[0] ?? 0;
+    return Math.max(this.#restored, this.#ends.findLast(([, at]) => at <= startedAt)?.[0] ?? 0);
   }
 
   #named(name: string, kind: StepRecord['kind']): StepRecord {

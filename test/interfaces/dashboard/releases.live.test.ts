@@ -1,0 +1,76 @@
+// The forms in a real browser, with two releases of one capability and an agent that is offline.
+import { agent, type Client, capability, connect } from 'muster';
+import type { Browser, Page } from 'playwright-core';
+import { z } from 'zod';
+import { describeInBrowser, openBrowser, visit } from '../../support/browser.js';
+import { eventually } from '../../support/eventually.js';
+import { type Caller, serving } from '../../support/http.js';
+
+const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
+
+describeInBrowser('the forms', () => {
+  let browser: Browser;
+  let client: Client;
+  let http: Caller;
+  const running: { stop(): Promise<unknown> }[] = [];
+  const start = async (...given: Parameters<typeof agent>) => running.push(await agent(...given).start(client));
+
+  beforeAll(async () => {
+    browser = await openBrowser();
+    client = await connect({ memory: true, settings: { MUSTER_LOG_LEVEL: 'silent' } });
+    http = await serving(client);
+  });
+  afterAll(async () => {
+    await browser.close();
+    await Promise.all([http.stop(), ...running.map((each) => each.stop())]);
+    await client.close();
+  });
+
+  it('use the schema of the release that will run the task', async () => {
+    const [v1, v2] = [z.object({ name: z.string() }), z.object({ title: z.string(), pages: z.int() })];
+    await start('rep-v1', [capability('report', { input: v1 }).handle(() => 'v1')], { release: 'v1' });
+    await start('rep-v2', [capability('report', { input: v2 }).handle(() => 'v2')], { release: 'v2' });
+    const capabilities = [{ name: 'mail', parameters: { to: 'str' } }];
+    const card = { agent_id: 'mailer', agent_name: 'Mailer', capabilities, replicas: true, lease_seconds: 1 };
+    await http.ask('POST /register', { body: card });
+    const { page } = await visit(browser, `${http.api.url}/ui/submit?capability=report`);
+    await page.getByLabel('pages').fill('3');
+    await page.keyboard.press('Enter');
+    await page.getByText('Nothing was sent. Correct title.').waitFor();
+    await button(page, 'Use an empty string').click();
+    await button(page, 'Submit').click();
+    await page.getByRole('heading', { name: 'report completed' }).waitFor();
+    expect(await client.tasks()).toMatchObject([{ parameters: { title: '', pages: 3 }, release: 'v2' }]);
+
+    await eventually(
+      () => http.ask('GET /agents?capability=mail'),
+      ({ body }) => body.items[0]?.status === 'offline',
+    );
+    await page.goto(`${http.api.url}/ui/submit?capability=mail`);
+    await page.getByText('No agent offers mail now.').waitFor();
+    await page.getByLabel('to', { exact: true }).waitFor();
+
+    await page.getByRole('link', { name: 'Several tasks' }).click();
+    const submitRun = async (pages: unknown): Promise<void> => {
+      const tasks = [
+        { key: 'a', capability: 'mail', parameters: { to: 'ann' } },
+        { key: 'b', capability: 'report', parameters: { title: 'Q1', pages }, after: ['a'] },
+      ];
+      await page.getByLabel('The run, as JSON').fill(JSON.stringify({ tasks }));
+      await button(page, 'Submit the run').click();
+    };
+    await submitRun('x');
+    await page.getByText('Nothing was sent. Task b, parameters.pages: This has the type string.').waitFor();
+    await submitRun(3);
+    await page.getByText("No agent is known to offer 'mail'.").waitFor();
+    expect(await client.tasks()).toHaveLength(1);
+
+    const dead = await client.submit('report', { pages: 'three' });
+    await client.outcome(dead);
+    await page.goto(`${http.api.url}/ui/failures`);
+    await button(page, 'Edit the input').click();
+    await page.getByLabel('pages').fill('3');
+    await button(page, 'Save').click();
+    await page.getByText('Nothing was sent. Correct title.').waitFor();
+  });
+});
