@@ -94,7 +94,7 @@ describeInBrowser('the actions of the dashboard', () => {
   it('show a viewer the votes of a session, and no button that would be refused', async () => {
     const session = await client.sessions.start('slow');
     await session.propose({ type: 'modify', target: 'db' });
-    await session.complete('It was the cache');
+    await session.complete({ outcome: 'It was the cache' });
     await client.votes.open('Roll back?', { session: 'slow', voters: ['bob'] });
     const viewer = { id: 'k1', kind: 'key', label: 'Wall screen', roles: ['viewer'] } as const;
     const readOnly = await serving(client, { authenticator: { authenticate: async () => viewer } });

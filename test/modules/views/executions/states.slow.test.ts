@@ -81,8 +81,8 @@ it('has the error of a step that was retried in place', async () => {
 it('refuses a new budget that is already spent', async () => {
   const spend = capability('spend').handle((_, context) => context.spend({ usd: 1 }));
   const twice = workflow('twice', async (_, flow) => [
-    await flow.task('a', spend, {}),
-    await flow.task('b', spend, {}),
+    await flow.task('a', 'spend', {}),
+    await flow.task('b', 'spend', {}),
   ]);
   const ann = await agent('ann', [spend, twice]).start(client);
   await client.submit(twice, {}, { budget: { usd: 0.5 }, onBudgetSpent: 'ask' });
