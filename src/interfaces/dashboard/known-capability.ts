@@ -1,20 +1,18 @@
 // Asks the server who will run a task, and guards the actions that send work to a capability whose name the user has typed.
 
+import type { Task } from '../../core/tasks/contract.js';
 import type { CapabilityOffer } from '../../modules/views/offers/contract.js';
 import { get } from './api.js';
 import { confirmed } from './components.js';
 import { isScoped } from './scope/scope.js';
 
-/** The URL of the offer for a new task with these tags, or for a stored task. */
+/** The URL of the offer for a task with these fields. */
 export function offerUrl(
   capability: string,
-  {
-    task,
-    requires = [],
-  }: { readonly task?: string | undefined; readonly requires?: readonly string[] | undefined } = {},
+  { requires = [], release, pinned }: Pick<Task, 'requires' | 'release' | 'pinned'> = {},
 ): string {
   const query = new URLSearchParams(requires.map((tag) => ['requires', tag]));
-  if (task !== undefined) query.set('task', task);
+  if (pinned && release !== undefined) query.set('pinned_to', release);
   return `/api/v1/capabilities/${encodeURIComponent(capability)}/offer?${query}`;
 }
 

@@ -1,8 +1,10 @@
 // The input of a dead letter, and its editor. As in the API, that is the parameters of a task, or else the whole message.
+
 import { useState } from 'preact/hooks';
 import { quoteLongNumbers } from '../../base/json/parse.js';
 import type { ValueRef } from '../../core/data/values/contract.js';
 import { blobText } from '../../core/data/values/rules.js';
+import type { Task } from '../../core/tasks/contract.js';
 import type { CapabilityOffer } from '../../modules/views/offers/contract.js';
 import type { showDeadLetter } from '../operations/dead-letters.js';
 import { call, mayOperate } from './api.js';
@@ -23,10 +25,12 @@ export function LetterInput({ letter, reload }: { readonly letter: OpenLetter; r
   const { id, task, capability, edits } = letter;
   const [isEditing, setEditing] = useState(unsaved.has(id));
   // A replay keeps the task on its release, unless the form of its cause names another target.
-  const to = targets.get(letter.fingerprint);
-  const url =
-    to === undefined ? offerUrl(capability, { task }) : offerUrl('capability' in to ? to.capability : capability);
-  const offer = useLoad<CapabilityOffer>(task === undefined || isScoped() ? undefined : url);
+  const isMoved = targets.has(letter.fingerprint);
+  const isChecked = task !== undefined && !isScoped();
+  const stored = useLoad<Task>(isChecked ? `/api/v1/tasks/${encodeURIComponent(task)}?max_bytes=0` : undefined);
+  const url = offerUrl(capability, { ...stored.data, ...(isMoved && { pinned: undefined }) });
+  // A dead letter may outlive its task.
+  const offer = useLoad<CapabilityOffer>((stored.data ?? stored.problem) && url);
   if (!('body' in letter)) return <p class="soft">The message is not text, so it is not shown.</p>;
   const { parameters, parameters_blob: blob }: { parameters?: unknown; parameters_blob?: ValueRef } =
     task !== undefined && isJson(letter.body) ? Object(JSON.parse(quoteLongNumbers(letter.body))) : {};

@@ -4,11 +4,10 @@
 import { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { NameRange } from '../../base/name-range.js';
-import { agentName, name, taskId } from '../../base/names.js';
+import { agentName, name, releaseName, taskId } from '../../base/names.js';
 import { flag, fromCursor, many, pageInStore, pageQuery, toCursor } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
 import { isStoreUnavailable } from '../../core/journal/record.js';
-import { requirementsOf } from '../../core/policies/releases/fitting.js';
 import {
   type AgentRecord,
   agentCard,
@@ -316,14 +315,11 @@ const showOffer = storeQuery({
   params: z.strictObject({ capability: name }),
   input: z.strictObject({
     requires: many(tag).meta({ description: 'The tags that the task requires of its agent.' }),
-    task: taskId.optional().meta({ description: 'A stored task, whose tags and pinned release apply instead.' }),
+    pinned_to: releaseName.optional().meta({ description: 'The release to which the task is pinned.' }),
   }),
   output: offer,
   answer: 'The schema, and the number of agents that could run the task.',
-  async run(stores, { capability, requires, task: id }) {
-    const task = id === undefined ? undefined : await stores.tasks.find(id);
-    return readOffer(stores, requirementsOf({ requires, ...task, capability }));
-  },
+  run: (stores, { pinned_to: pinnedTo, ...needs }) => readOffer(stores, { ...needs, pinnedTo }),
 });
 
 const agentHealth = storeQuery({

@@ -86,7 +86,7 @@ describeInBrowser('conversations on the dashboard', () => {
     const turn = (number: number) => page.getByRole('article', { name: `Turn ${number}` });
     await turn(3).getByRole('link', { name: 'Awaiting approval' }).waitFor();
     expect(await turn(1).textContent()).toMatch(/completed\$0\.0.*ann, .*You said <img/);
-    expect(await turn(2).textContent()).toMatch(/failedreplaced.*break.*the provider has no such model/);
+    expect(await turn(2).textContent()).toMatch(/failedreplaced.*break.*MODEL_CALL_FAILED: The model could not answer/);
     expect(await turn(3).textContent()).toContain('refund {"usd":25,"password":"[redacted]"}');
     for (const width of [390, 1280]) {
       await page.setViewportSize({ width, height: 800 });

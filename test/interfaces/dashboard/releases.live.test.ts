@@ -30,6 +30,8 @@ describeInBrowser('the forms', () => {
     const [v1, v2] = [z.object({ name: z.string() }), z.object({ title: z.string(), pages: z.int() })];
     await start('rep-v1', [capability('report', { input: v1 }).handle(() => 'v1')], { release: 'v1' });
     await start('rep-v2', [capability('report', { input: v2 }).handle(() => 'v2')], { release: 'v2' });
+    const { body: pinned } = await http.ask('GET /api/v1/capabilities/report/offer?pinned_to=v1');
+    expect(pinned).toMatchObject({ agents: 1, release: 'v1', parameters: { required: ['name'] } });
     const capabilities = [{ name: 'mail', parameters: { to: 'str' } }];
     const card = { agent_id: 'mailer', agent_name: 'Mailer', capabilities, replicas: true, lease_seconds: 1 };
     await http.ask('POST /register', { body: card });

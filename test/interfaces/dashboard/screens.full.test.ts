@@ -167,6 +167,7 @@ describeInBrowser('the dashboard screens', () => {
     await page.getByRole('list', { name: 'Dead letters' }).getByRole('listitem').nth(1).waitFor();
     expect([await target.inputValue(), await input.inputValue()]).toEqual(['mend', '{"half": ']);
     await page.getByRole('button', { name: 'Replay only this one' }).click();
+    await page.getByRole('button', { name: 'Use this name' }).click();
     await page.getByText('1 correction is not saved').waitFor();
   });
 

@@ -131,7 +131,7 @@ describeInBrowser('workflows on the dashboard', () => {
     const { page, step } = await open('submit?pattern=majority_vote');
     await page.getByLabel('question').fill('{"pr": 1}');
     await page.getByLabel('answer').fill('look');
-    await page.getByText('Budget, labels and expiration').click();
+    await page.getByText('Budget and labels').click();
     await page.getByPlaceholder('usd=5').fill('usd=2');
     await page.getByPlaceholder('customer=acme').fill('customer=Acme');
     await page.getByRole('button', { name: 'Submit' }).click();

@@ -49,6 +49,13 @@ it('stops after a canary that fails with a different error', async () => {
   });
 });
 
+it('says that a late canary has no agent', async () => {
+  const ann = await agent('ann', slow('sync')).start(world.client);
+  for (const n of [1, 2]) await die('sync', { n });
+  await world.until(ann.stop());
+  expect(await replay({ canary: 1 })).toMatchObject({ why: expect.stringContaining("no agent of 'sync' is online") });
+});
+
 it.each([{ key: 'k' }, { key: 'k', for: 2 }])('replays one task at a time with the unique key %j', async (unique) => {
   await agent('ann', slow('sync')).start(world.client);
   for (const n of [1, 2]) {
