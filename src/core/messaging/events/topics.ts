@@ -12,7 +12,6 @@ import { encodeBody } from '../../../base/json/encode.js';
 import { isTopic, limitKey } from '../../../base/names.js';
 import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { currentExtras } from '../../../base/telemetry/tracing.js';
-import type { ListenerContext } from '../../context/caller-context.js';
 import type { CoreInstance } from '../../instance.js';
 import { eventsReferrer } from '../../ports/retention/store.js';
 import type { Untrusted } from '../../queue/task/untrusted/contract.js';
@@ -39,12 +38,7 @@ export interface TopicEvent {
   readonly untrusted?: Untrusted;
   readonly [field: string]: unknown;
 }
-/**
- * May be async. With a durable subscription, the event is acknowledged when the handler returns, and retried if it
- * throws.
- */
-export type TopicHandler = (event: TopicEvent, context: ListenerContext) => void | Promise<void>;
-/** A TopicHandler with its context. */
+/** The handler of a subscription, with its context applied. */
 export type EventReceiver = (event: TopicEvent) => void | Promise<void>;
 
 /**

@@ -8,10 +8,11 @@ import { isRecord } from '../../../base/is-record.js';
 import { parseMessageBody } from '../../../base/json/body.js';
 import { type HandlerCall, type Middleware, throughMiddleware } from '../../../base/middleware.js';
 import { isoTime } from '../../../base/time/clock.js';
+import type { ListenerContext } from '../../ports/listener-context.js';
 import type { Failure } from '../../queue/attempt/rules/verdict.js';
 import { failureOf } from '../../queue/attempt/settle.js';
 import { deliverySpan } from '../../spans.js';
-import type { EventReceiver, TopicEvent, TopicHandler } from '../events/topics.js';
+import type { EventReceiver, TopicEvent } from '../events/topics.js';
 import { deliveries, deliveryOf } from './event-delivery.js';
 import { readData, type Topic } from './topic.js';
 
@@ -21,8 +22,13 @@ export const unhandledEvent = (): Error =>
     "its topic is not among the subscriber's. Add the topic and replay the event, or discard it; 'replace' stops further ones",
   );
 
+type TopicHandler<Client> = (event: TopicEvent, context: ListenerContext<Client>) => void | Promise<void>;
+
 /** The handler inside the application's middleware. */
-export function wrapHandler(middleware: readonly Middleware[] | undefined, handler: TopicHandler): TopicHandler {
+export function wrapHandler<Client>(
+  middleware: readonly Middleware[] | undefined,
+  handler: TopicHandler<Client>,
+): TopicHandler<Client> {
   if (middleware === undefined) return handler;
   return (event, context) => {
     const { id, attempt, signal } = deliveryOf(event);

@@ -66,7 +66,10 @@ const event = z.strictObject({
   attempts: z.strictObject({ first: z.int(), last: z.int() }).optional().meta({
     description: 'The numbers of the attempts. Consecutive attempts with the same error are one event.',
   }),
-  error: z.strictObject({ code: z.string(), message: z.string() }).optional(),
+  error: z
+    .strictObject({ code: z.string(), message: z.string() })
+    .optional()
+    .meta({ description: 'The error of the attempts or of the death.' }),
   by: z.string().optional().meta({ description: 'The person or program that acted.' }),
   reason: z.string().optional().meta({ description: 'The reason that they gave, or why the task has ended.' }),
   changes: z
@@ -81,7 +84,9 @@ export const history = gives(
   'History',
   z.strictObject({
     events: z.array(event).meta({ description: 'Oldest first.' }),
-    total: z.strictObject({ tasks: z.int(), attempts: z.int(), deaths: z.int(), replays: z.int() }),
+    total: z
+      .strictObject({ tasks: z.int(), attempts: z.int(), deaths: z.int(), replays: z.int() })
+      .meta({ description: 'The counts of all its tasks.' }),
     open: z.array(why.pick({ id: true, reason: true, sentence: true, plain: true, hint: true })).meta({
       description: 'Why work is unfinished or needs a repair, for up to 20 tasks that wait for no other listed task.',
     }),
