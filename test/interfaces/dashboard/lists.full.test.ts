@@ -121,7 +121,10 @@ describeInBrowser('the lists of the dashboard', () => {
     await session.propose({ type: 'modify', target: 'pool size' });
     const { page } = await open('');
     await page.getByRole('listitem').filter({ hasText: 'in session outage' }).getByRole('link').click();
-    await page.getByRole('region', { name: /proposes to/ }).getByRole('button', { name: 'Approve' }).waitFor();
+    await page
+      .getByRole('region', { name: /proposes to/ })
+      .getByRole('button', { name: 'Approve' })
+      .waitFor();
     await page.getByText('The pool is full').waitFor();
     expect(await page.getByText('The first').count()).toBe(0);
   });

@@ -16,7 +16,11 @@ import { type World, world } from '../../support/world.js';
 const offers = [
   capability('report').handle(async (_, context) => void (await context.spend({ usd: 12.5 }))),
   capability('import').handle((input, { attempt }) =>
-    attempt === 1 ? Promise.reject(new Error(`no rows for ${(input as { of: string }).of}`)) : 'imported',
+    attempt === 1
+      ? Promise.reject(
+          Object.assign(new Error(`no rows for ${(input as { of: string }).of}`), { code: 'PUBLIC_NO_ROWS' }),
+        )
+      : 'imported',
   ),
   workflow('order', async (input, flow) => {
     await flow.context.subtask('check', 'report', {});
