@@ -63,11 +63,17 @@ describeInBrowser('the actions of the dashboard', () => {
     await page.getByRole('dialog').waitFor({ state: 'hidden' });
   });
 
-  it('change the priority of a run, and show its successor', async () => {
+  it('change the priority of a run, and show its repairs and its successor', async () => {
+    await start('ben', [
+      capability('burn').handle(() => Promise.reject(Object.assign(new Error('hot'), { retryable: false }))),
+    ]);
     const spec = {
       name: 'Nightly',
       unique: { key: 'nightly', replace: true },
-      tasks: ['a', 'b'].map((key) => ({ key, capability: 'absent' })),
+      tasks: [
+        { key: 'a', capability: 'burn' },
+        { key: 'b', capability: 'absent' },
+      ],
     };
     const { id } = await client.run(spec);
     const { page } = await visit(browser, `${http.api.url}/ui/runs/${id}`);
@@ -76,6 +82,9 @@ describeInBrowser('the actions of the dashboard', () => {
     await page.keyboard.press('Enter');
     await page.getByText(`Changed the priority of the run ${id}.`).waitFor();
     expect((await client.task(`${id}.b`))?.priority).toBe('P0');
+    await client.outcome(`${id}.a`);
+    await client.skip(`${id}.a`, { reason: 'not needed' });
+    await page.getByText('1 replayed, skipped or completed').waitFor();
     const successor = await client.run(spec);
     await page.getByRole('link', { name: successor.id }).waitFor();
   });
