@@ -4,7 +4,7 @@
 import { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import type { NameRange } from '../../base/name-range.js';
-import { agentName, name, taskId } from '../../base/names.js';
+import { agentName, name, releaseName, taskId } from '../../base/names.js';
 import { flag, fromCursor, many, pageInStore, pageQuery, toCursor } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
 import { isStoreUnavailable } from '../../core/journal/record.js';
@@ -19,6 +19,8 @@ import {
 import { findAgent, setDraining } from '../../core/registry/manage.js';
 import { matchAgents } from '../../core/registry/search.js';
 import { removeFromRegistry } from '../../core/tasks/recovery/remove-agent.js';
+import { offer } from '../../modules/views/offers/contract.js';
+import { readOffer } from '../../modules/views/offers/read.js';
 import { httpAgentsOf } from '../http-agents/agents.js';
 import { instance as ownInstance } from './http-agents.js';
 import type { Change } from './journaled.js';
@@ -304,6 +306,22 @@ const searchCapabilities = operation({
   },
 });
 
+const showOffer = storeQuery({
+  id: 'showOffer',
+  path: 'GET /api/v1/capabilities/{capability}/offer',
+  role: 'viewer',
+  summary: 'Get the input schema of the release that will run a task',
+  description: 'New work goes to the current release. A canary is not considered.',
+  params: z.strictObject({ capability: name }),
+  input: z.strictObject({
+    requires: many(tag).meta({ description: 'The tags that the task requires of its agent.' }),
+    pinned_to: releaseName.optional().meta({ description: 'The release to which the task is pinned.' }),
+  }),
+  output: offer,
+  answer: 'The schema, and the number of agents that could run the task.',
+  run: (stores, { pinned_to: pinnedTo, ...needs }) => readOffer(stores, { ...needs, pinnedTo }),
+});
+
 const agentHealth = storeQuery({
   id: 'agentHealth',
   path: 'GET /health/{agent_id}',
@@ -329,5 +347,6 @@ export const operations = [
   drainAgent,
   undrainAgent,
   searchCapabilities,
+  showOffer,
   agentHealth,
 ];
