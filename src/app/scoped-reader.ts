@@ -2,7 +2,7 @@
 
 import { overlay } from '../base/overlay.js';
 import { highestRole, type Principal } from '../core/access/contract.js';
-import { withPublicErrors } from '../core/data/output/public-errors.js';
+import { withPublicEntry, withPublicErrors } from '../core/data/output/public-errors.js';
 import { findInScope, idsInScope, isTreeInScope } from '../core/tasks/scope.js';
 import type { StoreReader } from './stores.js';
 
@@ -32,7 +32,9 @@ function ofTenant(stores: StoreReader): StoreReader {
   return {
     ...stores,
     tasks: overlay(tasks, { page: (filter, from) => tasks.page({ ...filter, omitsErrors: true }, from) }),
-    workflows: withoutErrors(stores.workflows),
+    workflows: overlay(withoutErrors(stores.workflows), {
+      log: async (...range) => (await stores.workflows.log(...range)).map(withPublicEntry),
+    }),
     letters: withoutErrors(stores.letters),
   };
 }

@@ -127,6 +127,7 @@ it("no route shows a tenant's key an error or a log line", async () => {
   );
   const requests = [
     ...readable.flatMap(({ path }) => filled(path)).filter((path) => !(path.includes(slow!) && /stream$/.test(path))),
+    ...[...ids.map((id) => `id=${id}`), 'label=customer%3Dacme'].map((query) => `/api/v1/history?${query}`),
     ...['tasks', 'executions', 'dead-letters'].map((list) => `/api/v1/${list}?text=${MARKER.slice(0, 12)}`),
   ].map((path) => `GET ${path}`);
   const showing = async () => {

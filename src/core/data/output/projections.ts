@@ -8,7 +8,7 @@ import type { FeedEntry } from '../../messaging/events/redis-store.js';
 import type { Detail } from '../../ports/exposure/contract.js';
 import type { StreamEntry } from './contract.js';
 import { BUDGET, isMarker, PIECE, underOf } from './markers.js';
-import { messageForUser, withPublicErrors } from './public-errors.js';
+import { messageForUser, withPublicEntry, withPublicErrors } from './public-errors.js';
 
 export interface Projection {
   /** Whether secrets in the payloads of responses and events are hidden. */
@@ -94,7 +94,7 @@ const ONLY_NAMES = /^(lock|limit|breaker)\./;
 const redactedEvents = new WeakMap<FeedEntry, FeedEntry>();
 
 export function projectEvent({ redacts, hidesErrors }: Projection, given: FeedEntry): FeedEntry {
-  const entry = hidesErrors ? { ...given, text: JSON.stringify(withPublicErrors(JSON.parse(given.text))) } : given;
+  const entry = hidesErrors ? withPublicEntry(given) : given;
   if (!redacts || (ONLY_NAMES.test(entry.event) && Object.hasOwn(CORE_EVENTS, entry.event))) return entry;
   return redactedEvents.getOrInsertComputed(entry, () => ({ ...entry, text: redactBody(entry.text) }));
 }

@@ -61,6 +61,12 @@ export function withPublicErrors<T>(value: T): T {
   ) as T;
 }
 
+/** The same for an entry that is stored as the text of its JSON. */
+export const withPublicEntry = <Entry extends { readonly text: string }>(entry: Entry): Entry => ({
+  ...entry,
+  text: JSON.stringify(withPublicErrors(JSON.parse(entry.text))),
+});
+
 /** Other modules add fields to an error, such as its origin in a tree. */
 function publicError(error: unknown): unknown {
   if (typeof error === 'string') return error && FAILED;
