@@ -60,9 +60,9 @@ const LAYERS = [
   ...below('modules/automation', 'triggers autonomy releases'),
   // One layer: stuck work is reported as items of the overview.
   below('modules/views', 'backlog overview'),
-  ...below('modules/views', 'search offers'),
+  ...below('modules/views', 'search offers approvals'),
   'modules/automation/notifications',
-  ...below('modules/views', 'executions approvals details history'),
+  ...below('modules/views', 'executions approvals/decisions.ts details history'),
   ...below('modules/storage', 'partitions archive configuration recovery retention'),
   'modules/tenancy/tenants',
   'modules/storage/erasure',
