@@ -47,6 +47,8 @@ export async function sdkCalls(admin: Client, name: string): Promise<Calls> {
     () => admin.task(waiting),
     (found) => found?.status === 'suspended',
   );
+  const tenant = `customer-${name}`;
+  await admin.tenants.create({ name: tenant });
   const run = await admin.run({ tasks: [{ capability: 'echo' }] });
   const artifact = await admin.artifacts.get(task, 'note.txt');
   const conversation = named(name);
@@ -61,8 +63,7 @@ export async function sdkCalls(admin: Client, name: string): Promise<Calls> {
   const ignore = () => undefined;
 
   return {
-    submit: async (c) =>
-      c.result(await c.submit('echo', {}, { idempotencyKey: name, labels: { name }, tenant: 'acme' })),
+    submit: async (c) => c.result(await c.submit('echo', {}, { idempotencyKey: name, labels: { name }, tenant })),
     run: async (c) => c.runOutcome(await c.run({ tasks: [{ capability: 'echo' }] })),
     result: (c) => c.result(task),
     outcome: (c) => c.outcome(dead),
@@ -85,6 +86,7 @@ export async function sdkCalls(admin: Client, name: string): Promise<Calls> {
     getReadyTasks: (c) => c.getReadyTasks(),
     tree: (c) => Promise.all([c.tree(dead), c.tree(waiting)]),
     history: (c) => Promise.all([c.history(dead), c.history(waiting), c.history({ labels: { name } })]),
+    erase: (c) => c.erase(task, { dryRun: true }),
     agents: (c) => c.agents(),
     request: (c) => c.request('ann', 'echo'),
     ask: (c) => c.ask('any', 'echo'),

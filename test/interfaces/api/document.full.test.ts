@@ -833,7 +833,7 @@ describe('every operation', () => {
 
   it('webhooks', async () => {
     const path = { name: 'hooked' };
-    const spec = { ...path, when: GITHUB, task: { capability: 'mill', labels: { text: '${event.text}' } } };
+    const spec = { ...path, when: GITHUB, task: { capability: 'mill', labels: { text: "${event.text ?? 'none'}" } } };
     const deliver = async (...signed: Parameters<typeof fromGitHub>) =>
       (await call('receiveWebhook', { path, ...(await fromGitHub(...signed)) })).status;
     await call('setTrigger', { path, body: spec });
@@ -1248,7 +1248,7 @@ describe('every error', () => {
     for (const [code, except] of [
       [
         'TASK_NOT_FOUND',
-        'submitTask submitRun startWorkflow runPattern askAgent gatherReplies publishEvent showCosts audit repairAudit'.split(
+        'submitTask submitRun startWorkflow runPattern askAgent gatherReplies publishEvent showCosts showHistory audit repairAudit'.split(
           ' ',
         ),
       ],
@@ -1284,6 +1284,7 @@ describe('every error', () => {
     }))
       await meets(main.api.url, id, 'TASK_NOT_FOUND', { body: { ...(body as object), parent: 'never' } });
     await meets(main.api.url, 'showCosts', 'TASK_NOT_FOUND', { query: { root: 'never' } });
+    await meets(main.api.url, 'showHistory', 'TASK_NOT_FOUND', { query: { id: 'never' } });
     await meets(main.api.url, 'audit', 'TASK_NOT_FOUND', { query: { run: 'never' } });
     await meets(main.api.url, 'repairAudit', 'TASK_NOT_FOUND', { body: { run: 'never' } });
   });

@@ -1,6 +1,6 @@
 // The history of an execution: the lines of `muster history`, and what is still open.
 import type { History as Told } from '../../../modules/views/history/contract.js';
-import { totalText } from '../../../modules/views/history/text.js';
+import { openText, totalText } from '../../../modules/views/history/text.js';
 import { ErrorMessage, formatTime } from '../components.js';
 import { useLoad } from '../load.js';
 import { at } from '../router.js';
@@ -26,7 +26,7 @@ export function History({ root }: { readonly root: string }) {
             ))}
           </ol>
           {data.truncated && <p class="soft">Some tasks or events are omitted.</p>}
-          <h2>{data.open.length === 0 ? 'Nothing is open.' : 'Still open'}</h2>
+          <h2>{openText(data)}</h2>
           {data.open.map(({ id, plain }) => (
             <p key={id}>
               {link(id, id)}: {plain}

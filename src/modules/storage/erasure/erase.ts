@@ -7,6 +7,7 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { partitionOf } from '../../../base/partitions.js';
 import { sleep } from '../../../base/time/clock.js';
 import { ERASE_WORK_ACTION } from '../../../core/journal/chain.js';
+import { requireAccess } from '../../../core/permissions.js';
 import { isFinal, type Labels } from '../../../core/tasks/contract.js';
 import { visitOutbox, visitTransactions } from '../../tenancy/tenants/data/application.js';
 import { deleteHistory, historyLines } from '../../tenancy/tenants/data/belongings.js';
@@ -52,6 +53,7 @@ export async function eraseWork(
 ): Promise<WorkErasure> {
   const { dryRun, actor, actorLabel, onProgress } = options;
   const { ports } = instance;
+  await requireAccess(ports, 'journal', 'An erasure');
   const data = dataOf(instance);
   const counts = Object.fromEntries(Object.keys(workCounts.shape).map((kind) => [kind, 0])) as WorkErasure['counts'];
   const erasure: WorkErasure = { dry_run: dryRun, status: 'incomplete', roots: [], counts, problems: [] };
