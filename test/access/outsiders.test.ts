@@ -87,6 +87,9 @@ it("no route shows a tenant's key an error or a log line", async () => {
     capability('slow', { retry: { base_ms: 60_000, cap_ms: 60_000 } }).handle(() => fail()),
     capability('echo').handle((input) => input),
     workflow('order', async (_, flow) => {
+      await flow.step('tool', () =>
+        flow.context.emit({ type: 'tool-output-error', toolCallId: 'a', errorText: MARKER }),
+      );
       await flow.step('try', () => fail(), twice).catch(() => undefined);
       await flow.task('child', 'broken', {});
     }),

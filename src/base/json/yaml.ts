@@ -157,6 +157,8 @@ function checkPlain(text: string, scalar: ScalarEvent, isName: boolean, notes: s
       `${lineAndColumn(text, scalar.valueStart)}: ${written} is read as the text "${written}"; write ${meant} for a boolean, or put the text in quotes`,
     );
   } else if (NO_NUMBER.test(written)) refuse(`${written} is not a number in JSON; write it in quotes, or leave it out`);
+  else if (/^[-+]?0[xob][\da-f]+$/i.test(written) && Number(written.replace(/^[-+]/, '')) > Number.MAX_SAFE_INTEGER)
+    refuse(changedNumber(written));
   else if (DECIMAL.test(written)) {
     const plain = written.replace(/^\+/, '');
     // A leading zero, as in 010, is octal to some parsers. 08 is the number 8 to all of them.

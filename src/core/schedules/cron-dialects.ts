@@ -22,7 +22,7 @@ export function cronAmbiguity(cron: string): string | undefined {
 
   if (fields.length === 6 && (fields[2] === '?' || fields[4] === '?')) {
     const five = [...fields.slice(0, 4), withNames(fields[4]!, 1)];
-    return `${isAs} ends with a year, as in Amazon EventBridge, but here the first of six fields is the second; write ${written(five)}`;
+    return `${isAs} ends with a year, as in Amazon EventBridge, but here the first of six fields is the second; write ${written(five)}${fields[5] === '*' ? '' : ', which runs in every year'}`;
   }
   if (fields.length === 6 && day === '?' && withNames(weekday, 0) !== weekday) {
     const [quartz, spring] = [1, 0].map((sunday) => written([...times, day, month, withNames(weekday, sunday)]));

@@ -11,7 +11,7 @@ import { propertyOf } from '../../base/errors/record.js';
 import { causesOf } from '../../base/errors/retry-advice.js';
 import { digestOf } from '../../base/json/digest.js';
 import { isCall } from './calls.js';
-import type { Cut, CutSearch, Turn } from './conversations/contract.js';
+import type { Cut, CutSearch, MessagePart, Turn } from './conversations/contract.js';
 import { MessagesRefused } from './conversations/errors.js';
 import { answerForModel } from './conversations/memory.js';
 import { memoryOf } from './conversations/turns.js';
@@ -81,9 +81,14 @@ function narrowed(search: CutSearch, sent: readonly Turn[], last: Turn): Cut {
 
 const messageDigest = ({ question }: Turn): string => digestOf(question.parts);
 
-/** A refused turn stays in the history only for its tool calls. Text shows nothing, since a filter may stop it midway. */
-export const isSent = (turn: Turn): boolean =>
-  !isRefused(turn) || answerForModel(turn.answer, memoryOf(turn)).parts.some(isCall);
+/** A refused turn stays in the history only if a tool has run. A filter may stop an answer within its text or a call. */
+export function isSent(turn: Turn): boolean {
+  if (!isRefused(turn)) return true;
+  const memory = memoryOf(turn);
+  const hasRun = (call: MessagePart): boolean =>
+    call.state === 'output-available' || !memory.unstarted?.includes(String(call.toolCallId));
+  return answerForModel(turn.answer, memory).parts.filter(isCall).some(hasRun);
+}
 
 const sizeOf = (turns: readonly Turn[]): number =>
   turns.reduce((sum, { question, answer }) => sum + JSON.stringify([question, answer]).length, 0);

@@ -10,6 +10,7 @@ import { causesOf } from '../../base/errors/retry-advice.js';
 import { type CallReservation, type Context, servicesOf } from '../../core/adapter/index.js';
 import { payingContext } from '../../core/context/payer.js';
 import { currentWork, type RunningWork } from '../../core/context/running-work.js';
+import { isSpent } from '../../core/policies/budgets/rules.js';
 import { Account, type Bill } from '../ai/account.js';
 import { type Description, measureUsage, meterOf, modelOf } from '../ai/described.js';
 import { nameOf } from '../ai/endpoint.js';
@@ -59,22 +60,34 @@ export function meterOfWork(work: RunningWork | undefined): ModelMeter | undefin
   return context && (meters.get(context) ?? new ModelMeter(context));
 }
 
-/** By AsyncCaller: the embedding model whose responses it has received. */
-const embedders = new WeakMap<object, Description>();
+/** By AsyncCaller: what its first request has shown. It resolves to undefined if that was no embedding. */
+const embedders = new WeakMap<object, Promise<Description | undefined>>();
 
 /**
  * LangChain's embedding models share no method, so one that is not wrapped is recognized by its first response. That
- * request is charged afterwards. The later ones are also reserved, although their size is unknown.
+ * request is charged afterwards. The others wait for it, and are reserved.
  */
 async function chargingEmbeddings(work: RunningWork, sender: object, send: () => Promise<unknown>): Promise<unknown> {
-  const known = embedders.get(sender);
-  if (known !== undefined) return meterOfWork(work)?.around(known, send, (sent) => embeddingIn(sent)?.usage) ?? send();
-  const response = await send();
-  const found = embeddingIn(response);
-  if (found === undefined) return response;
-  embedders.set(sender, found.described);
-  await meterOfWork(work)?.record(found.described, found.usage);
-  return response;
+  for (let first = embedders.get(sender); first !== undefined; first = embedders.get(sender)) {
+    const known = await first;
+    // The first request has failed.
+    if (embedders.get(sender) !== first) continue;
+    return (known && meterOfWork(work)?.around(known, send, (sent) => embeddingIn(sent)?.usage)) ?? send();
+  }
+  const { promise, resolve } = Promise.withResolvers<Description | undefined>();
+  embedders.set(sender, promise);
+  let found: ReturnType<typeof embeddingIn>;
+  try {
+    const response = await send().catch((error) => {
+      embedders.delete(sender);
+      throw error;
+    });
+    found = embeddingIn(response);
+    if (found !== undefined) await meterOfWork(work)?.record(found.described, found.usage);
+    return response;
+  } finally {
+    resolve(found?.described);
+  }
 }
 
 export const modelsHooked = hookModels(() => {
@@ -190,10 +203,13 @@ export class ModelMeter extends BaseCallbackHandler {
     });
   }
 
-  /** Charges a call that was not reserved. */
+  /** Charges a call that was not reserved. Then rejects with BUDGET_SPENT if it should not have been sent. */
   async record(described: Description, usage: ReportedUsage): Promise<void> {
     const { account, meter, model } = await this.#accountFor(described);
-    await account.settle({ model, step: currentNode(), ...measureUsage(meter, usage) });
+    const bill = { model, step: currentNode(), ...measureUsage(meter, usage) };
+    const wasSpent = isSpent(await account.budget());
+    await account.settle(bill);
+    if (wasSpent) throw await account.spentError(bill.cost);
   }
 
   async #accountFor(described: Description): Promise<Pick<Call, 'account' | 'meter' | 'model'>> {

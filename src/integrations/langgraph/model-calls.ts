@@ -30,6 +30,8 @@ const ENDINGS = [
 ];
 const CUT_OFF = /^(length|model_length|max_tokens|max_output_tokens|model_context_window_exceeded)/i;
 const SAMPLE_CHARACTERS = 20_000;
+/** OpenAI's limit for one request. */
+const MAX_EMBEDDED_TOKENS = 300_000;
 
 const firstText = (...values: unknown[]): string | undefined =>
   values.find((value): value is string => typeof value === 'string' && value !== '');
@@ -89,9 +91,11 @@ export function embeddingIn(response: unknown): { described: Description; usage:
   const name = firstText(valueAt(response, 'model'));
   const counts = ['prompt_tokens', 'promptTokens', 'total_tokens'].map((field) => valueAt(response, 'usage', field));
   if (name === undefined || valueAt(response, 'data', '0', 'embedding') === undefined) return undefined;
+  const input = counts.map(count).find(Boolean);
   return {
-    described: describeTexts([], { provider: 'unknown', name }),
-    usage: { input: counts.map(count).find(Boolean), output: 0, received_bytes: 0 },
+    // The next request is assumed to be as large. A model that OpenAI lacks is priced by its name.
+    described: describeTexts([' the'.repeat(Math.min(input ?? 0, MAX_EMBEDDED_TOKENS))], { provider: 'openai', name }),
+    usage: { input, output: 0, received_bytes: 0 },
   };
 }
 

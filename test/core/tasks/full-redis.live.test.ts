@@ -274,6 +274,7 @@ it('performs every read and every administrative operation above maxmemory', asy
   await call('stopReplay', undefined, { replay_id: replay.body.id });
   await call('discardDeadLetters', { select: { ids: [discarded] }, reason });
   expect((await call('eraseTenant', { background: false })).body).toMatchObject({ status: 'completed', problems: [] });
+  expect((await call('erase', { id: skipped })).body).toMatchObject({ status: 'completed', problems: [] });
   await call('unbindPattern', { pattern: 'old.*' });
   await call('deleteSubscription', {});
   await call('rebuildIndex', {});

@@ -81,6 +81,20 @@ describe('while the route fails', () => {
     await bob.shows('my address');
   });
 
+  it("an unsent message is not sent under the next user's login", async () => {
+    const { handler, tab, login } = await open();
+    let post = refusing;
+    const page = tab((request) => post(request));
+    await eventually(() => page.transport.isLoaded, Boolean);
+    await page.say('my address');
+    [post, login.user] = [handler, 'bob'];
+    await page.transport.resend(page.chat.messages[0]!.id);
+    await page.shows();
+    expect((await stored(handler)).messages).toEqual([]);
+    login.user = 'ann';
+    await tab().shows('my address');
+  });
+
   it('a message is marked while it is being sent, and can be discarded once it has failed', async () => {
     const { tab } = await open();
     let fail = (_: Response): void => undefined;

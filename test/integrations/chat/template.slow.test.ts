@@ -39,11 +39,18 @@ async function open(access: Omit<ChatAccess, 'user'> = {}) {
   return { client, handler, page, start };
 }
 
+const LOOK_UP = { name: 'lookUpOrder', input: { order: '1001' } };
 const lastRequest = (): string => JSON.stringify(server.calls.at(-1)!.body.messages);
 
 it.each<[string, Reply, string]>([
   ['before any text', { ending: 'refusal' }, 'data-ending failed'],
   ['within the text', { text: 'Well, the', ending: 'refusal' }, 'Well, the | data-ending failed'],
+  ['after a call', { toolCalls: [LOOK_UP], ending: 'refusal' }, 'tool-lookUpOrder output-error | data-ending failed'],
+  [
+    'within a call',
+    { toolCalls: [{ ...LOOK_UP, input: '{"ord' }], ending: 'refusal' },
+    expect.stringMatching(/output-error \| data-ending failed$/),
+  ],
   ['with an empty answer', {}, 'data-ending failed'],
   ['with an error', { status: 400 }, 'data-ending failed'],
 ])('a message that the model refuses %s is not sent again', async (_, refusal, shown) => {
@@ -56,7 +63,7 @@ it.each<[string, Reply, string]>([
     linesOf((await stored(handler)).messages)
       .at(-1)!
       .replace(/^custom \| /, ''),
-  ).toBe(shown);
+  ).toEqual(shown);
   for (const text of ['second', 'third']) {
     await page.say(text);
     expect(page.chat.error).toBeUndefined();
@@ -66,10 +73,7 @@ it.each<[string, Reply, string]>([
 
 it('a turn that is refused after a tool call keeps that call, but not the refused text', async () => {
   server.reset('Fine');
-  server.next(
-    { toolCalls: [{ name: 'lookUpOrder', input: { order: '1001' } }] },
-    { text: 'Well, the', ending: 'refusal' },
-  );
+  server.next({ toolCalls: [LOOK_UP] }, { text: 'Well, the', ending: 'refusal' });
   const { page, start } = await open();
   await start();
   for (const text of ['order 1001', 'sorry']) await page.say(text);

@@ -170,6 +170,24 @@ it('events that break off are charged an estimate', async () => {
   expect(tokens).toBeGreaterThan(0);
 });
 
+it('an embedding model that is not wrapped has its price', async () => {
+  const model = new Vectors({});
+  code = async () => [await model.embedQuery('Hi'), await model.embedQuery('Hi')];
+  const task = await stage.client.submit('handler', {}, { budget: { usd: 1 } });
+  await stage.client.result(task);
+  expect((await stage.client.budgets.get(task))?.spent.usd).toBeCloseTo((1200 * 0.02) / 1e6, 9);
+});
+
+it('a budget stops embedding models that are new for each call, or that send their batches together', async () => {
+  const each = async () => {
+    for (let n = 0; n < 10; n++) await new Vectors({}).embedQuery('Hi');
+  };
+  const model = new Vectors({});
+  const together = () => Promise.all(Array.from({ length: 10 }, () => model.embedQuery('Hi')));
+  expect(await run(each, 1000)).toMatchObject({ error: 'BUDGET_SPENT', requests: 3, tokens: 1800 });
+  expect(await run(together, 1000)).toMatchObject({ error: 'BUDGET_SPENT', requests: 1, tokens: 600 });
+});
+
 it('a wrapped embedding model is charged only its estimate', async () => {
   const { tokens } = await run(() => new MeteredEmbeddings(new Vectors({})).embedQuery('Hi'), 100_000);
   expect(tokens).toBeLessThan(600);

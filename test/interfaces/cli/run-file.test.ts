@@ -52,6 +52,7 @@ it.each([
     `${RUN}    parameters: { id: 1234567890123456789 }\n`,
     'line 3, column 23: 1234567890123456789 has more digits',
   ],
+  ['a long hexadecimal number', `${RUN}    parameters: { id: 0x20000000000001 }\n`, '0x20000000000001 has more digits'],
   [
     'a number with zeros before it',
     `${RUN}    parameters: { zip: 01234 }\n`,

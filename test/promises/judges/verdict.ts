@@ -177,7 +177,11 @@ function* answers(evidence: Evidence, customer: Customer): Findings {
 function mayEndUnserved(evidence: Evidence, { status, text }: Report): boolean {
   const isRepaired = entriesOf(evidence, 'replay').length > 0 && status === 'failed' && !text.includes('BUDGET_SPENT');
   // A task with one attempt ends at an interruption, and says so.
-  if (text.includes('has max_attempts: 1') && entriesOf(evidence, 'interruption').length > 0) return true;
+  if (
+    /was interrupted, and (has max_attempts: 1|did not run again)/.test(text) &&
+    entriesOf(evidence, 'interruption').length > 0
+  )
+    return true;
   return evidence.some((entry) =>
     entry.kind === 'obstacle'
       ? entry.cause === 'timeout' || !isRepaired

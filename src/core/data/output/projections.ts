@@ -74,11 +74,7 @@ export function projectionFor(principal: Principal): Projection {
 const forTenant = ({ redacts, entry }: Projection): Projection => ({
   redacts,
   hidesErrors: true,
-  entry(given) {
-    const shown = entry(given);
-    if (shown?.type !== 'chunk') return withPublicErrors(shown);
-    return 'errorText' in Object(shown.data) ? { ...shown, data: withPublicErrors(shown.data) } : shown;
-  },
+  entry: (given) => withPublicErrors(entry(given)),
 });
 
 /** A response or a line of an export, without the errors that this caller may not read. */

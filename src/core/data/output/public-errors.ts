@@ -16,6 +16,7 @@ const MESSAGES_FOR_USERS: ReadonlyMap<unknown, string> = new Map([
     'The model refused this request. Write again to continue without this message. Earlier files and messages may be left out too.',
   ],
   ['WORK_NOT_REPEATABLE', 'Part of this request has already been carried out. Write a new message to continue.'],
+  ['INTERRUPTED', 'The work was interrupted, and did not run again. It may have taken effect.'],
   ['OUTPUT_TOO_LARGE', 'The answer is too long.'],
   ['CIRCUIT_OPEN', UNAVAILABLE],
   ['STORE_UNAVAILABLE', UNAVAILABLE],
@@ -25,11 +26,15 @@ const FAILED = 'The task failed.';
 export const messageForUser = (code: string | undefined, otherwise = FAILED): string =>
   MESSAGES_FOR_USERS.get(code) ?? otherwise;
 
-function messageForTenant(code: string, message: unknown): string {
+/** The sentence for the outermost error of a chain that has one. */
+const messageOfChain = ({ code, cause }: { code?: string; cause?: unknown }): string =>
+  MESSAGES_FOR_USERS.get(code) ?? (isRecord(cause) ? messageOfChain(cause) : FAILED);
+
+function messageForTenant(code: string, message: unknown, cause?: unknown): string {
   const isOwnInput = code === 'INVALID_INPUT' && String(message).startsWith("The input of '");
   // The reason of a cancellation, skip or refusal is addressed to the owner of the task.
   const isDecision = ['CANCELLED', 'SKIPPED', 'REFUSED'].includes(code);
-  return isOwnInput || isDecision || code.startsWith(PUBLIC_CODE) ? String(message) : messageForUser(code);
+  return isOwnInput || isDecision || code.startsWith(PUBLIC_CODE) ? String(message) : messageOfChain({ code, cause });
 }
 
 /** The fields that hold a program's own values, in which a field named `error` is data. */
@@ -40,6 +45,9 @@ const ERRORS: ReadonlySet<string> = new Set(['error', 'last_error', 'errorText']
 /** What agents note about their own code. */
 const NOTES: ReadonlySet<string> = new Set(['tool_errors', 'warnings', 'logs']);
 
+const isErrorChunk = (data: unknown): boolean =>
+  isRecord(data) && 'errorText' in data && /^(tool-\w+-)?error$/.test(String(data.type));
+
 /** A copy of stored records, or of a response, as the credentials of a tenant see it. */
 export function withPublicErrors<T>(value: T): T {
   if (Array.isArray(value)) return value.map(withPublicErrors) as T;
@@ -48,7 +56,7 @@ export function withPublicErrors<T>(value: T): T {
   const { code, message, fingerprint } = value;
   const isGroup = typeof code === 'string' && typeof fingerprint === 'string' && message !== undefined;
   const shown = mapValues(value, (inner, name) => {
-    if (PAYLOADS.has(name)) return inner;
+    if (PAYLOADS.has(name) && !(name === 'data' && isErrorChunk(inner))) return inner;
     // A step's record of the exception itself.
     if (name === 'thrown') return undefined;
     if (NOTES.has(name) && Array.isArray(inner)) return [];
@@ -73,7 +81,7 @@ function publicError(error: unknown): unknown {
   if (!isRecord(error)) return error;
   const { code = 'ERROR', message, ...rest } = error;
   const flags = Object.entries(rest).filter(([, value]) => ['boolean', 'number'].includes(typeof value));
-  return { ...Object.fromEntries(flags), code, message: messageForTenant(String(code), message) };
+  return { ...Object.fromEntries(flags), code, message: messageForTenant(String(code), message, rest.cause) };
 }
 
 /** Records may come from another realm, so the prototype is not compared. */

@@ -20,26 +20,33 @@ interface TabStorage {
   removeItem(name: string): void;
 }
 
+const nameOf = (viewer: string): string => `muster.outbox.${viewer}`;
+
 export class Outbox {
   /** Undefined until the route has said who the user is. Nothing is stored before that. */
-  #name: string | undefined;
+  #viewer: string | undefined;
   /** By id, in the order in which they were written. */
   readonly #messages = new Map<string, Unsent>();
   #results: object | undefined;
 
   /** Loads what this user has left in the tab. Returns the ids of another user's messages, which the page must drop. */
   open(viewer: string): string[] {
-    const name = `muster.outbox.${viewer}`;
-    if (name === this.#name) return [];
-    const isFirst = this.#name === undefined;
+    if (viewer === this.#viewer) return [];
+    const isFirst = this.#viewer === undefined;
     const present = [...this.#messages.values()];
-    const { messages = [], results } = withStorage((storage) => JSON.parse(storage.getItem(name) ?? '{}')) ?? {};
+    const { messages = [], results } =
+      withStorage((storage) => JSON.parse(storage.getItem(nameOf(viewer)) ?? '{}')) ?? {};
     const left = (messages as Unsent[]).map((each): Unsent => ({ ...each, state: 'unsent' }));
-    this.#name = name;
+    this.#viewer = viewer;
     this.#messages.clear();
     for (const each of isFirst ? [...left, ...present] : left) this.#messages.set(each.message.id, each);
     this.results = (isFirst ? this.#results : undefined) ?? results;
     return isFirst ? [] : present.map(({ message }) => message.id);
+  }
+
+  /** The author of its messages. */
+  get viewer(): string | undefined {
+    return this.#viewer;
   }
 
   /** The command with the results of the page's tools. */
@@ -77,8 +84,8 @@ export class Outbox {
   }
 
   #save(): void {
-    const name = this.#name;
-    if (name === undefined) return;
+    if (this.#viewer === undefined) return;
+    const name = nameOf(this.#viewer);
     const text = JSON.stringify({ messages: [...this.#messages.values()], results: this.#results });
     withStorage((storage) => {
       // First, so that no outdated copy remains if the new one is too large.

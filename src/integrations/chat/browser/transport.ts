@@ -147,7 +147,14 @@ export class ConversationTransport<Message extends UIMessage = UIMessage> implem
     const earlier = outbox.find(message?.id);
     const request = (asked.kind === 'edit' ? undefined : earlier?.request) ?? randomId();
     const body = sending.body ?? earlier?.body;
-    const command = { action: 'send', request, revision: this.#revision, body, ...asked };
+    const command = {
+      action: 'send',
+      request,
+      revision: this.#revision,
+      author: earlier && outbox.viewer,
+      body,
+      ...asked,
+    };
     const stream = this.#begin(abortSignal);
     if (asked.kind === 'results') return this.#deliver(stream, this.#sendResults(command, headers), true);
     const sent = this.#command(command, headers);

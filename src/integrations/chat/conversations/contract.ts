@@ -124,6 +124,8 @@ export interface TurnMemory {
   readonly running?: readonly RunningTools[] | undefined;
   readonly work?: KeptWork | undefined;
   readonly search?: CutSearch | undefined;
+  /** In a failed turn: the ids of the calls whose tools never began. */
+  readonly unstarted?: readonly string[] | undefined;
   /** The model has refused the request for its length. */
   readonly isTooLong?: boolean | undefined;
 }

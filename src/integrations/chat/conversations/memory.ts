@@ -51,7 +51,8 @@ async function withProgress(
   const calls = await recordedCalls(deps.histories, task, progress);
   const { answer, memory } = withCalls(given, calls, source, deps.clock.now() - since > MAX_RUNNING_MS);
   const work = await keptWork(deps, { task, state, answer, progress, calls }, memory.work);
-  return { answer, memory: compact({ ...memory, work }) };
+  const unstarted = state === 'failed' ? calls.filter((call) => call.state === 'unstarted').map(({ id }) => id) : [];
+  return { answer, memory: compact({ ...memory, work, unstarted: unlessEmpty(unstarted) }) };
 }
 
 /** Reads the histories again in which calls were running when their turn ended. */

@@ -21,7 +21,7 @@ import { type ChatAccess, type ChatRequest, conversationOf } from './access.js';
 import { decide } from './approvals.js';
 import { type Command, type Reading, readRequest } from './requests.js';
 import { type Sent, send } from './send.js';
-import { revisionOf, snapshot, waitForChange } from './snapshot.js';
+import { revisionOf, snapshot, viewerOf, waitForChange } from './snapshot.js';
 import { turnEvents } from './turn-events.js';
 import type { Visit } from './visit.js';
 
@@ -114,6 +114,8 @@ export function chatHandler(
 async function serve(visit: Visit, asked: Reading | Command, { signal }: Request): Promise<Response> {
   if (asked.action === 'read') return read(visit, asked, signal);
   if (asked.action === 'send') {
+    if (asked.author !== undefined && asked.author !== viewerOf(visit))
+      return problem(403, 'FORBIDDEN', 'Another user has written this message. It was not sent.');
     const [revision, sent] = [await revisionOf(visit), await send(visit, asked)];
     return sent ? events(visit, sent, revision === asked.revision) : empty();
   }

@@ -50,6 +50,8 @@ const sending = {
   request: id,
   /** The revision that the page shows. */
   revision: z.int().optional(),
+  /** The viewer who has written it, if it is sent again. */
+  author: z.string().optional(),
   body: z.unknown().optional(),
   /** For the calls of the latest answer. */
   results: z.array(toolResult).max(1000).default([]),
