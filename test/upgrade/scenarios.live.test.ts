@@ -215,6 +215,12 @@ function testRecording(release: string, suite: Suite, depth: Depth): void {
         directory,
         (isRedisLost ? names : Object.keys(fixture.scenarios)).map(scenarioNamed),
       );
+      // An upgrade step. 'bits' submits nothing new, and its tasks finish without it. `create` refuses a second spelling.
+      for (const name of ['Acme', 'acme', 'learner', 'rival', 'shop', 'wayne', 'wonka']) {
+        const created = { created_at: new Date().toISOString(), created_by: 'test' };
+        const record = { name, budget: {}, per: 'month', on_budget_spent: 'fail', ...created } as const;
+        await client.instance.ports.tenants.swap(name, undefined, record);
+      }
       await w.manager();
       for (const [id, some] of Object.entries(offers)) await w.join(id, some, AGENT_OPTIONS);
       http = await serving(client);

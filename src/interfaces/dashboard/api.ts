@@ -124,7 +124,7 @@ function unreachable(method: string): Problem {
   const next =
     method === 'GET'
       ? 'The dashboard will reconnect automatically.'
-      : 'The request may have arrived. Send it again unchanged to find out.';
+      : 'The request may have arrived. A submission or a decision counts once if you repeat it, but a restore or a replay runs again.';
   return new Problem(0, API_UNREACHABLE, `The Muster API is not responding. ${next}`);
 }
 

@@ -4,7 +4,7 @@ import { signal } from '@preact/signals';
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Role } from '../../core/access/contract.js';
-import { API_UNREACHABLE, call, hasRole } from './api.js';
+import { API_UNREACHABLE, call, hasRole, isUncertain, Problem } from './api.js';
 import { ago, duration, type Mark as Kind } from './format.js';
 import type { Loaded } from './load.js';
 import { type Result, report } from './result.js';
@@ -112,8 +112,12 @@ interface ActionProps {
 /** After the first click of a double click, another button or a dialog may have moved under the pointer. */
 const isRepeatedClick = ({ detail }: MouseEvent): boolean => detail > 1;
 
+/** By prompt: what the user has typed for the running action. It is offered again if that action fails. */
+let answers: Map<string, string> | undefined;
+
 export function Action({ label, run, main = false, confirm, shortcut, needs = 'operator' }: ActionProps) {
   const [state, setState] = useState<{ readonly isBusy?: boolean; readonly problem?: string }>({});
+  const typed = useRef(new Map<string, string>()).current;
   // An error describes the input as it was.
   useEffect(() => {
     if (state.problem === undefined) return;
@@ -126,10 +130,17 @@ export function Action({ label, run, main = false, confirm, shortcut, needs = 'o
     if (state.isBusy || isRepeatedClick(event)) return;
     if (confirm !== undefined && !(await confirmed(confirm, label.replace(/…$/, '')))) return;
     setState({ isBusy: true });
+    answers = typed;
     const problem = await run().then(
-      () => undefined,
-      (thrown) => (thrown instanceof Error ? thrown.message : String(thrown)),
+      () => void typed.clear(),
+      (thrown) => {
+        // Its effect may remove this button.
+        if (thrown instanceof Problem && isUncertain(thrown.status))
+          report({ text: `No confirmation of "${label.replace(/…$/, '')}". Check its result before you repeat it.` });
+        return thrown instanceof Error ? thrown.message : String(thrown);
+      },
     );
+    if (answers === typed) answers = undefined;
     setState(problem === undefined ? {} : { problem });
   };
   return (
@@ -203,7 +214,9 @@ export function Question() {
     const ifBlank = kind === 'line' ? 'Enter more than spaces.' : undefined;
     const found = given === '' ? ifBlank : check?.(given);
     setProblem(found);
-    if (found === undefined) finish(given);
+    if (found !== undefined) return;
+    answers?.set(text, given);
+    finish(given);
   };
   return (
     <dialog
@@ -213,8 +226,19 @@ export function Question() {
     >
       <form key={text} onSubmit={submit}>
         {kind === 'sure' ? <p id="question">{text}</p> : <label for="answer">{text}</label>}
-        {kind === 'line' && <input id="answer" name="text" required maxLength={500} autocomplete="off" />}
-        {kind === 'json' && <textarea id="answer" name="text" class="mono" rows={4} />}
+        {kind === 'line' && (
+          <input
+            id="answer"
+            name="text"
+            required
+            maxLength={500}
+            autocomplete="off"
+            defaultValue={answers?.get(text)}
+          />
+        )}
+        {kind === 'json' && (
+          <textarea id="answer" name="text" class="mono" rows={4} defaultValue={answers?.get(text)} />
+        )}
         {problem !== undefined && <ErrorMessage>{problem}</ErrorMessage>}
         <p class="actions">
           <button type="button" onClick={(event) => isRepeatedClick(event) || finish()}>

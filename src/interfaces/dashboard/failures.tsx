@@ -12,10 +12,13 @@ import { count } from './format.js';
 import { useLoad } from './load.js';
 import { Fact } from './panel/facts.js';
 import { Replay, ReplayProgress } from './replay.js';
-import { address, at, go, setQuery } from './router.js';
+import { address, at, go, isReturn, setQuery } from './router.js';
 import { isScoped, letterFilters, listUrl, ofTenant } from './scope/scope.js';
 import type { Page, ResponseOf } from './types.js';
 import { shortId } from './work/rows.js';
+
+/** The selections of the last visit. */
+let lastKept = new Map<string, string>();
 
 export function Failures() {
   const { path, query } = address.value;
@@ -29,7 +32,8 @@ export function Failures() {
   );
   const isGone = linked.problem?.status === 404;
   // Only the user changes the selection, so that no other cause comes under the same buttons.
-  const kept = useRef(new Map<string, string>()).current;
+  const kept = useRef(isReturn ? lastKept : new Map<string, string>()).current;
+  lastKept = kept;
   const detail = useRef<HTMLDivElement>(null);
   // On a narrow screen, the details are below the list.
   useEffect(() => {
@@ -138,6 +142,9 @@ interface GroupProps {
 
 const PAGE = 20;
 
+/** By cause: the dead letter that it has shown without a choice of the user. */
+const firstShown = new Map<string, string | undefined>();
+
 function Group({ group, letter, reload }: GroupProps) {
   const { tenant, capability } = letterFilters();
   const shown = Number(address.value.query.get('shown') ?? PAGE);
@@ -148,7 +155,7 @@ function Group({ group, letter, reload }: GroupProps) {
   const listed = useRef(letters);
   if (letters.data !== undefined || letters.problem !== undefined) listed.current = letters;
   // As for causes, only the user changes the selection.
-  const first = useRef<string | undefined>(undefined);
+  const first = useRef(isReturn ? firstShown.get(group.fingerprint) : undefined);
   const changed = (): void => {
     letters.reload();
     reload();
@@ -187,6 +194,7 @@ function Group({ group, letter, reload }: GroupProps) {
       <WithData of={listed.current}>
         {({ items, next }) => {
           first.current ??= items[0]?.id;
+          firstShown.set(group.fingerprint, first.current);
           const chosen = letter ?? first.current;
           return (
             <div class="letters">

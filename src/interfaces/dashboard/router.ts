@@ -14,6 +14,9 @@ const SAVED_RUN = `${BASE}/runs/${saved?.run}`;
 
 export const address = signal(read());
 
+/** Whether the user has come to this screen with Back or Forward, and so expects what it showed before. */
+export let isReturn = false;
+
 function read(): Address {
   // An exported file's URL is a local path, so the route goes in the fragment.
   const { pathname, search } =
@@ -44,6 +47,7 @@ export function go(to: string, { replace = false } = {}): void {
   if (replace || shown === location.pathname + location.search) history.replaceState(null, '', shown);
   else history.pushState(null, '', shown);
   const before = address.value.path.join('/');
+  isReturn &&= replace;
   address.value = read();
   if (!replace && address.value.path.join('/') !== before) scrollTo(0, 0);
 }
@@ -57,6 +61,7 @@ export function setQuery(changes: Readonly<Record<string, string | undefined>>, 
 /** Follows internal links without a page load. */
 export function followLinks(): void {
   addEventListener('popstate', () => {
+    isReturn = true;
     address.value = read();
   });
   addEventListener('click', (event) => {

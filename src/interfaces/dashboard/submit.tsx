@@ -50,6 +50,7 @@ function SubmitInScope() {
           )}
         </label>
       </form>
+      <p class="soft">Your credentials cannot read schemas, so the agent checks the input when the task starts.</p>
       {capability !== '' && (
         <Input
           name="task"

@@ -311,7 +311,7 @@ const showOffer = storeQuery({
   path: 'GET /api/v1/capabilities/{capability}/offer',
   role: 'viewer',
   summary: 'Get the input schema of the release that will run a task',
-  description: 'New work goes to the current release. A canary is not considered.',
+  description: 'New work goes to the current release. During a canary, the schema accepts the input of either release.',
   params: z.strictObject({ capability: name }),
   input: z.strictObject({
     requires: many(tag).meta({ description: 'The tags that the task requires of its agent.' }),

@@ -115,6 +115,42 @@ describeInBrowser('the approvals inbox', () => {
     await ann.stop();
   });
 
+  it('notices a question that has changed during a visit elsewhere, or is asked again after a lost response', async () => {
+    let shipped = 0;
+    const ship = workflow('ship', async (_, flow) => {
+      await flow.approval('mail', { question: 'Send a test mail?' });
+      await flow.step('pack', () => null);
+      await flow.approval('ship', { question: 'Ship it?' });
+      await flow.step('send', () => ++shipped);
+      await flow.sleep('rest', 3_600_000);
+    });
+    const ann = await agent('ann', ship).start(client);
+    const task = await client.submit(ship, {});
+    const { page } = await visit(browser, `${http.api.url}/ui/runs/${task.id}`);
+    const button = (name: string) => page.getByRole('button', { name, exact: true });
+    await button('Approve').waitFor();
+    await page.getByRole('link', { name: 'Fleet' }).click();
+    await client.approve(task, { key: 'mail' });
+    await eventually(
+      () => client.approvals(),
+      (open) => JSON.stringify(open).includes('Ship it?'),
+    );
+    await page.goBack();
+    await button('I have read it').click();
+
+    await page.route('**/approve', (route) => route.fetch().then(() => route.abort()), { times: 1 });
+    await button('Approve').click();
+    await page.getByText('The request that was shown here is no longer open.').waitFor();
+    await eventually(() => shipped, Boolean);
+    await client.workflows.restoreCheckpoint(task.id, 'pack');
+    await button('I have read it').waitFor();
+    await button('Send it again').click();
+    await page.getByText('It was not sent').waitFor();
+    expect(shipped).toBe(1);
+    await client.cancel(task);
+    await ann.stop();
+  });
+
   it('shows the question of a graph to a viewer, and takes its answer from an operator', async () => {
     const graph = new StateGraph(Annotation.Root({ title: Annotation<string>() }))
       .addNode('name', () => ({ title: interrupt({ needs: 'a title' }) }))

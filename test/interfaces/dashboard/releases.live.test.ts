@@ -75,4 +75,46 @@ describeInBrowser('the forms', () => {
     await button(page, 'Save').click();
     await page.getByText('Nothing was sent. Correct title.').waitFor();
   });
+
+  it('accept the input of either release during a canary', async () => {
+    const [v3, v4] = [z.object({ name: z.string() }), z.object({ title: z.string() })];
+    await start('sum-v3', [capability('sum', { input: v3 }).handle(() => null)], { release: 'v3' });
+    await start('sum-v4', [capability('sum', { input: v4 }).handle(() => null)], { release: 'v4' });
+    await client.releases.promote('v3');
+    await client.releases.promote('v4', { percent: 50 });
+    const { page } = await visit(browser, `${http.api.url}/ui/submit?capability=sum`);
+    await page.getByLabel(/as JSON/).fill('{"title":"Q1"}');
+    await button(page, 'Submit').click();
+    await page.getByRole('heading', { name: 'sum completed' }).waitFor();
+    expect(await client.tasks({ capability: 'sum' })).toMatchObject([{ release: 'v4' }]);
+  });
+
+  it('keep the dead letter after Back, and what was typed after a failure', async () => {
+    const fail = () => Promise.reject(Object.assign(new Error('down'), { code: 'DOWN', retryable: false }));
+    await start('payer', [capability('pay').handle(fail)]);
+    const die = async (usd: number) => {
+      const count = await client.instance.ports.letters.count();
+      await client.submit('pay', { usd });
+      await eventually(
+        () => client.instance.ports.letters.count(),
+        (now) => now > count,
+      );
+    };
+    await die(11);
+    const { page } = await visit(browser, `${http.api.url}/ui/failures?capability=pay`);
+    await page.getByRole('link', { name: 'View execution' }).click();
+    await die(90_000);
+    await page.goBack();
+    await page.getByRole('list', { name: 'Dead letters' }).getByRole('listitem').nth(1).waitFor();
+    await button(page, 'Replay only this one').waitFor();
+    expect(await page.locator('.letter').innerText()).toContain('"usd": 11');
+
+    await page.route('**/discard', (route) => route.abort());
+    await button(page, 'Discard only this one…').click();
+    await page.getByLabel('Reason for permanently').fill('a duplicate');
+    await page.keyboard.press('Enter');
+    await page.getByText('No confirmation of "Discard only this one"').waitFor();
+    await button(page, 'Discard only this one…').click();
+    expect(await page.getByLabel('Reason for permanently').inputValue()).toBe('a duplicate');
+  });
 });

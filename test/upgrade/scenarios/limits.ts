@@ -242,7 +242,7 @@ export const limits: Scenario[] = [
     async check(s) {
       const path = '/api/v1/breakers/tenant:guarded:Acme';
       expect((await s.http.ask(`GET ${path}`)).body).toMatchObject({ state: 'open', reason: 'revoked key' });
-      await s.result(await submit(s, 'other', { tenant: 'bits' }, 'guarded'));
+      await s.result(await submit(s, 'other', { tenant: 'shop' }, 'guarded'));
       expect(s.effects).toEqual(['other']);
       await s.http.ask(`POST ${path}/close`, { body: { reason: 'new key' } });
       await untilCompleted(s, 'deferred');

@@ -11,6 +11,10 @@ export const budgetKeys = {
     'budget:tenants:stopped',
     'zset; tenant whose budget has stopped a task -> ms when its period ends; until then, or until its budget changes',
   ),
+  tenantsRequired: key(
+    'budget:tenants:required',
+    'string; ms from which a submitted task needs a created tenant, if any has a budget; permanent',
+  ),
   budgetReservations: key(
     (root: string) => `budget:reserved:{${root}}`,
     'hash per root; id -> JSON of an open reservation: its attempt and amounts; until the last one ends, or 60 days after the last request for one',

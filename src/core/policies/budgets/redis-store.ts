@@ -109,6 +109,13 @@ export class RedisBudgetStore implements BudgetStore {
     );
   }
 
+  requireTenants(): Promise<number> {
+    return withStoreErrors(async () => {
+      await this.#redis.set(this.#keys.tenantsRequired, this.#clock.now(), 'NX');
+      return Number(await this.#redis.get(this.#keys.tenantsRequired));
+    });
+  }
+
   async renewTenant(tenant: string): Promise<number> {
     return (await this.#run(periods, tenantBudget(tenant), 'renew'))[1].round - 1;
   }

@@ -139,6 +139,8 @@ export interface BudgetStore {
   stopTenant(tenant: string, round: number, resetsAt: number): Promise<boolean>;
   /** Up to `limit` tenants whose budgets have stopped a task in their current period and round. */
   stoppedTenants(limit: number): Promise<readonly string[]>;
+  /** The time of the first call, in ms. Earlier versions accepted the tasks of any tenant, and those must finish. */
+  requireTenants(): Promise<number>;
   /** Call after a change of the tenant's budget. Ends its round, and resolves to the round that has ended. */
   renewTenant(tenant: string): Promise<number>;
   /** Raises the usage of a period to these amounts, and records `checked`. Resolves to whether usage was missing. */

@@ -17,7 +17,12 @@ interface Response {
 }
 
 /** Calls `onDecided` if the request now has this answer. The report outlasts the form, which a reload may remove. */
-export async function decide(request: Request, answer: Answer, onDecided: () => void): Promise<void> {
+export async function decide(
+  request: Request,
+  answer: Answer,
+  mayRepeat: () => boolean,
+  onDecided: () => void,
+): Promise<void> {
   const { path, body } = callOf(request, answer);
   const { text } = wordingOf(request);
   const quoted = text.length > MAX_QUOTED ? `${text.slice(0, MAX_QUOTED)}…` : text;
@@ -27,7 +32,14 @@ export async function decide(request: Request, answer: Answer, onDecided: () => 
     response = await call<Response>('POST', path, body);
   } catch (error) {
     if (!(error instanceof Problem && isUncertain(error.status))) throw error;
-    const again = <Action label="Send it again" run={() => decide(request, answer, onDecided)} />;
+    const repeat = async (): Promise<void> => {
+      if (!mayRepeat())
+        throw new Error(
+          'It was not sent, because other questions are shown now. Decided lists your decision if it has counted.',
+        );
+      await decide(request, answer, mayRepeat, onDecided);
+    };
+    const again = <Action label="Send it again" run={repeat} />;
     return report({
       text: (
         <>

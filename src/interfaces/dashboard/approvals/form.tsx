@@ -1,25 +1,31 @@
 // The forms that approve or refuse requests. Every decision in the dashboard is made here; reading.ts has the rule.
+import type { ComponentChildren } from 'preact';
 import { useReducer, useRef } from 'preact/hooks';
 import { mayOperate } from '../api.js';
 import { Action, ErrorMessage, formatTime } from '../components.js';
 import { dropDrafts, useDraft } from '../drafts.js';
 import { FormControls, useForm } from '../form/form.js';
 import type { Draft } from '../form/model.js';
-import { address } from '../router.js';
+import { address, isReturn } from '../router.js';
 import { isOfGraph, KIND_LABELS, type Request, wordingOf } from './answer.js';
 import './approvals.css';
 import { decide } from './decide.js';
-import { type Reading, readingOf } from './reading.js';
+import { mayRepeat, type Reading, readingOf } from './reading.js';
 
 /** It is not the state of a component, because a screen may replace its panel without any action of the user. */
 let reading: Reading | undefined;
+/** The readings of the places that the user has left. */
+const left = new Map<string, Reading>();
 
 function placeOf({ path, query } = address.value): string {
   return JSON.stringify([path, ...['item', 'step', 'name'].map((name) => query.get(name))]);
 }
 
 address.subscribe((opened) => {
-  if (placeOf(opened) !== reading?.place) reading = undefined;
+  const place = placeOf(opened);
+  if (place === reading?.place) return;
+  if (reading !== undefined) left.set(reading.place, reading);
+  reading = isReturn ? left.get(place) : undefined;
 });
 
 const idOf = (request: Request): string =>
@@ -29,10 +35,12 @@ interface FormsProps {
   /** All open requests of what the screen shows. Render the component also if there are none. */
   readonly requests: readonly Request[];
   readonly onDecided: () => void;
+  /** What to show if there is none. */
+  readonly children?: ComponentChildren;
 }
 
 /** A form for each request. A screen has at most one of these components. */
-export function ApprovalForms({ requests, onDecided }: FormsProps) {
+export function ApprovalForms({ requests, onDecided, children }: FormsProps) {
   const [, render] = useReducer<number, void>((renders) => renders + 1, 0);
   const current = readingOf(reading, placeOf(), requests);
   reading = current;
@@ -45,6 +53,7 @@ export function ApprovalForms({ requests, onDecided }: FormsProps) {
     enter('answered');
     onDecided();
   };
+  if (requests.length === 0 && children !== undefined) return <>{children}</>;
   if (requests.length === 0)
     return current.state === 'changed' ? <p class="soft">The request that was shown here is no longer open.</p> : null;
   return (
@@ -113,7 +122,9 @@ function Controls({ request, isRead, onDecided }: Props) {
       throw new Error('Give the reason for refusing.');
     }
     const data = isApproved && schema !== undefined ? form.take() : undefined;
-    await decide(request, { isApproved, comment: comment.trim(), data }, () => {
+    const seen = reading;
+    const isSafe = (): boolean => mayRepeat(seen, reading);
+    await decide(request, { isApproved, comment: comment.trim(), data }, isSafe, () => {
       sent = { to: id, draft: form.draft };
       dropDrafts(id, `${id} comment`);
       onDecided();

@@ -95,13 +95,15 @@ function Waiting({ children: tabs }: { readonly children: preact.ComponentChild 
                 <Detail key={id} item={selected} onDecided={() => onDecided(selected)} />
               ) : (
                 id !== undefined && (
-                  <p class="soft">
-                    The selected request is no longer waiting. It was answered or withdrawn, or has expired.
-                    {(cursor ?? next) !== undefined && ' It may also be on another page.'}{' '}
-                    <a href={at(id.includes('/') ? ['sessions', id.split('/')[0]!] : ['runs', id])}>
-                      See what happened
-                    </a>
-                  </p>
+                  <ApprovalForms requests={[]} onDecided={() => undefined}>
+                    <p class="soft">
+                      The selected request is no longer waiting. It was answered or withdrawn, or has expired.
+                      {(cursor ?? next) !== undefined && ' It may also be on another page.'}{' '}
+                      <a href={at(id.includes('/') ? ['sessions', id.split('/')[0]!] : ['runs', id])}>
+                        See what happened
+                      </a>
+                    </p>
+                  </ApprovalForms>
                 )
               )}
             </div>

@@ -28,3 +28,7 @@ export function readingOf(before: Reading | undefined, place: string, requests: 
     return { place, shown: requests.length === 0 ? '' : shown, state: 'read' };
   return shown === before.shown ? before : { place, shown, state: 'changed' };
 }
+
+/** Whether a decision that was made after `seen` can be sent again. The same question may have been asked anew. */
+export const mayRepeat = (seen: Reading | undefined, now: Reading | undefined): boolean =>
+  now !== undefined && (now === seen || (now.place === seen?.place && now.shown === '[]'));

@@ -136,6 +136,7 @@ function joinBudgetStores(stores: readonly BudgetStore[]): BudgetStore {
     spendOfTenant: (...args) => router.first.spendOfTenant(...args),
     stopTenant: (...args) => router.first.stopTenant(...args),
     stoppedTenants: (limit) => router.first.stoppedTenants(limit),
+    requireTenants: () => router.first.requireTenants(),
     renewTenant: (tenant) => router.first.renewTenant(tenant),
     restoreTenant: (...args) => router.first.restoreTenant(...args),
     forgetTenant: (tenant) => router.first.forgetTenant(tenant),

@@ -60,6 +60,7 @@ export class Tenants {
     if (misspelled !== undefined) throw misspelled.error;
     const created_at = new Date(clock.now()).toISOString();
     const fresh: TenantRecord = { name, budget, per, on_budget_spent, created_at, created_by: by };
+    await this.#instance.ports.budgets.requireTenants();
     await this.#countUsage(fresh);
     const record = (await tenants.swap(name, undefined, fresh)) ? fresh : await this.#record(name);
     if (!isSame(termsOf(record), termsOf(fresh))) throw TenantExists(name);

@@ -1,7 +1,9 @@
 // Resolves which agents will run a task, and so which schema its input must match. Every form and editor asks here.
+
+import { isDeepStrictEqual } from 'node:util';
 import { fittingAgents, type Requirements } from '../../../core/policies/releases/fitting.js';
-import { isReady, releaseOf } from '../../../core/policies/releases/rules.js';
-import type { AgentRecord } from '../../../core/registry/contract.js';
+import { isReady, releaseOf, standingOf } from '../../../core/policies/releases/rules.js';
+import { type AgentRecord, offers } from '../../../core/registry/contract.js';
 import type { CoreStores } from '../../../core/stores.js';
 import type { CapabilityOffer } from './contract.js';
 
@@ -16,7 +18,20 @@ export async function readOffer(
   const online = fitting(all.filter(({ status }) => status !== 'offline'));
   const agent = online.find(isReady) ?? fitting(all.map((each) => ({ ...each, status: 'active', draining: false })))[0];
   if (agent === undefined) return { agents: 0 };
-  const { description, parameters } = agent.capabilities.find(({ name }) => name === needs.capability)!;
+  const offerOf = ({ capabilities }: AgentRecord) => capabilities.find(({ name }) => name === needs.capability)!;
+  const { description, parameters: current } = offerOf(agent);
   const release = releaseOf(agent);
+  const able = all.filter((each) => each.status !== 'offline' && offers(each, needs.capability));
+  const canary = needs.pinnedTo === undefined ? standingOf(needs.capability, able, releases).canary?.name : undefined;
+  const other = canary && fittingAgents({ ...needs, pinnedTo: canary }, able, releases)[0];
+  const parameters = other ? eitherOf(current, offerOf(other).parameters) : current;
   return { agents: online.length, ...(release && { release }), ...(description && { description }), parameters };
+}
+
+type Schema = CapabilityOffer['parameters'];
+
+/** A task that one release rejects goes to the other. A reference is valid only in the root of its own schema. */
+function eitherOf(one: Schema, other: Schema): Schema {
+  if (isDeepStrictEqual(one, other)) return one;
+  return one && other && !JSON.stringify([one, other]).includes('"$ref"') ? { anyOf: [one, other] } : {};
 }

@@ -28,6 +28,7 @@ const OTHER_KEYS = {
   triggerLog: 'a log',
   erasedEvents: 'written by an erasure, which can be repeated',
   erased: 'written by an erasure, which can be repeated',
+  tenantsRequired: 'the next check of a tenant writes it again',
   blobLocation: 'managers derive it from MUSTER_BLOBS',
 };
 

@@ -42,7 +42,7 @@ const REDIS = {
     'choosing instances agents leftExposed leftGuards owners offers queues beat draining health paused gates pauses',
     'configurationChecks configurationBases configurationChange openBreakers lockInstances lockNumber lockRecovery',
     'shelves replay replays journalHead accessKeys blobLocation riskRules routingModes triggers recovery databaseProblem',
-    'retentionPeriods breakerOutage',
+    'retentionPeriods breakerOutage tenantsRequired',
     'subscriptions subscriptionLeader memory managerSettings unscraped addresses delivered backlogCaps backlogOverflows waitlists waitlist',
   ),
   /** docs/guides/tenants.md names these. */

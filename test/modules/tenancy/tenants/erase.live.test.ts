@@ -143,6 +143,7 @@ function erases(settings: () => Promise<Settings>, stores: readonly string[]): v
         ({ length }) => length > 0,
       ),
     ).toEqual([inputOf(B)]);
+    await client.tenants.create({ name: A });
     const again = await client.submit('work', inputOf(A), {
       tenant: A,
       unique: { key: markerOf(A), for: 1 },

@@ -53,9 +53,14 @@ export async function admitUnderBudget(
   }
 }
 
-/** Whether the task has recorded steps, undoes some, or is part of such work. Ending it would leave effects half done. */
+/**
+ * Whether an earlier version has accepted the task, or it has recorded steps, undoes some, or is part of such work.
+ * Ending it would leave effects half done.
+ */
 async function isUnderWay(instance: CoreInstance, { id, tenant }: BudgetedAttempt, lineage: Lineage): Promise<boolean> {
-  const { workflows, tasks } = instance.ports;
+  const { workflows, tasks, budgets } = instance.ports;
+  const [since, [task]] = await Promise.all([budgets.requireTenants(), tasks.findTreeTasks([id])]);
+  if (task !== undefined && task.submittedAt < since) return true;
   if (lineage.parent !== undefined && (await tasks.find(lineage.parent))?.tenant === tenant) return true;
   return ((await workflows.find(id))?.token ?? 0) > 0 || isCompensating(instance, id, lineage, true);
 }
