@@ -1,6 +1,7 @@
 // The BudgetStore on Redis.
 
 import type { Redis } from 'ioredis';
+import { writeAll } from '../../../base/redis/commands.js';
 import { pairs } from '../../../base/redis/fields.js';
 import { type Argument, loadScript, runScript, type Script } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
@@ -109,11 +110,13 @@ export class RedisBudgetStore implements BudgetStore {
     );
   }
 
-  requireTenants(): Promise<number> {
-    return withStoreErrors(async () => {
-      await this.#redis.set(this.#keys.tenantsRequired, this.#clock.now(), 'NX');
-      return Number(await this.#redis.get(this.#keys.tenantsRequired));
-    });
+  async requireTenants(): Promise<number> {
+    const { prefix, tenantsRequired: key } = this.#keys;
+    const [, since] = await writeAll(this.#redis, prefix, [
+      ['SET', key, this.#clock.now(), 'NX'],
+      ['GET', key],
+    ]);
+    return Number(since);
   }
 
   async renewTenant(tenant: string): Promise<number> {
