@@ -199,7 +199,8 @@ export const ai: Scenario[] = [
     },
     async check(s) {
       const { id } = await s.client.submit('flow', { scenario: s.scenario });
-      expect([await s.result(id), s.effects]).toEqual(['answer done', []]);
+      // The model has no URL, so the stored answer may be that of another server.
+      expect([await s.result(id), s.effects]).toEqual(['answer done', ['answer']]);
     },
   },
 ];
