@@ -230,7 +230,7 @@ describe('dead letters', () => {
     const ID = await aDeadLetter({ repo: 'wbe' }, { labels: { team: 'web' } });
     // The doctor warns about the settings of the test's servers, and then exits with 1.
     const script = example('operations/troubleshooting', 'task why').replace(/muster doctor/, '$& || [ $? = 1 ]');
-    expect(await printedBy(script, { ID })).toEqual([has('timeout'), has('charge'), has('RabbitMQ')]);
+    expect(await printedBy(script, { ID })).toEqual([has('timeout'), has('submitted'), has('charge'), has('RabbitMQ')]);
     expect(await printedBy(example('operations/observability', 'muster search'))).toEqual([has(ID)]);
   });
 });

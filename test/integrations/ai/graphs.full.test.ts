@@ -83,6 +83,7 @@ describe.each(Object.entries(SHAPES))('in %s', (_, shape) => {
           const text = await work(context, question);
           return question === 'research' && results.length === 0 ? [['look', {}]] : text;
         }),
+        { emit: true },
       );
       const tools = ai.tools({ look: toolOf(() => work(context, 'look')) }, { approve: ['look'] });
       const say = (prompt: string) =>

@@ -134,7 +134,7 @@ it('holds an interrupted call after a rollback, if other code has taken its plac
     const settings = loop(context, 'ann', { note: context.attempt === 2 ? 'New.' : 'Old.' });
     const lost = scripted(() => interrupt(context) ?? Promise.reject(context.signal.reason));
     await generateText(context.attempt === 1 ? { ...settings, model: durable(context).model(lost) } : settings);
-    await context.sleep('later', 20_000);
+    if (context.attempt === 2) interrupt(context);
   });
   await deploy(code);
   expect([(await settled(await start('desk'))).error?.code, paid]).toEqual(['PROMPT_CHANGED', ['ann/ann']]);
@@ -220,23 +220,18 @@ describe('conversations with one identity', () => {
 });
 
 describe('an approval whose question changes', () => {
-  const cases = ['workflow', 'handler'].flatMap((host) => [0, 1, 2, 3, 9].map((changes) => ({ host, changes })));
-  it.each(cases)('is answered for its own question, or fails after three: %j', async ({ host, changes }) => {
+  it.each([0, 1, 2, 3, 9])('is answered for its own question, or fails after three: %d changes', async (changes) => {
     let usd = 0;
     const code = async (steps: Pick<Flow, 'approval'>) => {
       const amount = usd;
       return (await steps.approval('pay', { question: `Pay ${amount}?` })) && amount;
     };
-    await offer(
-      host === 'workflow'
-        ? workflow('desk', (_, flow) => code(flow))
-        : capability('desk').handle((_, context) => code(context)),
-    );
+    await offer(workflow('desk', (_, flow) => code(flow)));
     const id = await start('desk');
     let answers = 0;
     while ((await settled(id)).status === 'suspended') {
       usd = Math.min(++answers, changes);
-      await world.until(world.client.approve(id));
+      await world.until(world.client.approve(id, { key: 'pay' }));
     }
     const limit = 3;
     expect(answers).toBe(Math.min(changes + 1, limit));
@@ -244,7 +239,7 @@ describe('an approval whose question changes', () => {
       expect((await outcome(id)).error?.message).toContain('has changed after each of 3 answers');
       await replay(id);
       expect((await settled(id)).status).toBe('suspended');
-      await world.until(world.client.approve(id));
+      await world.until(world.client.approve(id, { key: 'pay' }));
     }
     expect(await result(id)).toBe(usd);
   });
@@ -270,7 +265,7 @@ it.each([true, false])('holds a reworded question only if the code has acted on 
   expect((await settled(id)).error?.message).toEqual(
     acts ? expect.stringContaining('asks another question') : undefined,
   );
-  expect(await world.until(world.client.approve(id))).toBe(!acts);
+  expect(await world.until(world.client.approve(id, { key: 'ship' }))).toBe(!acts);
   if (acts) await deploy(release('Ship?'));
   await result(id);
   expect(paid).toEqual([acts ? 'refund' : 'ship']);
@@ -294,14 +289,17 @@ it('lets the code try a key again after an error, with another prompt', async ()
 it.each([
   ['a key', 'bob', 'k'],
   ['a request with tools', 'ann', undefined],
-])('refuses %s that two conversations of a workflow share', async (_, second, key) => {
+])('numbers the conversations of a workflow that share %s', async (_, second, key) => {
   await deploy(
     workflow('desk', async (_, { context }) => [
       await serve(context, 'ann', { key }),
       await serve(context, second, { key }),
     ]),
   );
-  expect([await outcome(await start('desk')), paid]).toMatchObject([{ error: { code: 'INVALID_INPUT' } }, ['ann/ann']]);
+  expect([await outcome(await start('desk')), paid]).toMatchObject([
+    { output: ['ann', second] },
+    ['ann/ann', `${second}/${second}`],
+  ]);
 });
 
 it("gives a chat's key to its answer, and not to a call that is added before it", async () => {

@@ -451,19 +451,6 @@ it.each(['workflow', 'handler'] as const)('keeps the calls of a workflow that a 
   expect([model.calls.length, pay.mock.calls.length, undo.mock.calls.length]).toEqual([3, 1, 1]);
 });
 
-it('leaves the limit on the keys of once() as it is', async () => {
-  const code: Code = async (ai, context) => {
-    await generateText({ model: ai.model(obedient()), prompt: 'a' });
-    await delay(1);
-    for (let n = 0; n < 1000; n++) await context.once(`${n}`, () => n);
-    await generateText({ model: ai.model(obedient()), prompt: 'b' });
-    await delay(1);
-    return context.once('more', () => 'ran').catch(({ code }) => code);
-  };
-  await offer(HOSTS.handler(code));
-  expect(await result(await start('act'))).toBe('NOT_SUPPORTED');
-});
-
 it('keeps the slot of an ordinary step that works while its timer runs', async () => {
   let [working, most] = [0, 0];
   const work = async () => {

@@ -299,7 +299,7 @@ it('emits how each tool call ended, and replaces what exceeds the size of a chun
   const { task, result } = await submit(async (ai) => {
     const tools = { fail: toolOf(() => Promise.reject(new Error('broken'))), refund: search, dump: toolOf(() => long) };
     return streamText({
-      model: ai.model(model()),
+      model: ai.model(model(), { emit: true }),
       tools: ai.tools(tools, { approve: ['refund'] }),
       stopWhen,
       prompt: 'Go',

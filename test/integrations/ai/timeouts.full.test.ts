@@ -245,15 +245,18 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
     ])('with %j and an approval after %d ms, a tool has about %d ms', async (limits, waitMs, expected) => {
       const { toolMs, loopMs = 2 * HOUR } = limits as { toolMs: number; loopMs?: number };
       const timers = jest.spyOn(AbortSignal, 'timeout').mockImplementation((ms) => timeout(ms));
+      // A handler may not approve, so the approval comes from outside its context.
+      const begun = Promise.withResolvers<string>();
+      void begun.promise.then((id) => delay(waitMs).then(() => world.client.approve(id)));
       const hadMs = new Promise<number>((resolve) => {
-        void run(async (ai, { client, id, attempt }) => {
+        void run(async (ai, { client, id }) => {
           const { clock } = client.instance.ports;
           const pay = toolOf(async (_, options) => {
             const [beganAt, { abortSignal }] = [clock.now(), options as { abortSignal: AbortSignal }];
             if (!abortSignal.aborted) await once(abortSignal, 'abort');
             resolve(clock.now() - beganAt);
           });
-          if (attempt === 1) void delay(waitMs).then(() => world.client.approve(id));
+          begun.resolve(id);
           const model = ai.model(scripted(() => [['pay', {}]]));
           const tools = ai.tools({ pay }, { approve: ['pay'] });
           await generateText({ model, tools, prompt: 'a', timeout: { toolMs } as never, abortSignal: timeout(loopMs) });

@@ -4,7 +4,7 @@ import { type Context, capability, type Offer, RateLimitedError, workflow } from
 import { type Durable, durable, type ToolsOptions } from 'muster/ai';
 import { z } from 'zod';
 import { DAY, HOUR, offer, outcome, result, start, useManualWorld, world } from '../../core/worker/manual-workflows.js';
-import { type Reply, scripted, toolOf } from './scripted.js';
+import { interrupt, type Reply, scripted, toolOf } from './scripted.js';
 import { errorText } from './version.js';
 
 useManualWorld();
@@ -44,6 +44,8 @@ describe.each([
       const [answer, { messages }] = await Promise.all([text, response]);
       seen.push(JSON.stringify(messages));
       if (rounds > 1) await context.sleep('replay', HOUR);
+      // A plain handler continues in place after a wait.
+      if (rounds > 1 && host === 'handler' && seen.length === 1) interrupt(context);
       return answer;
     };
     const own =

@@ -20,6 +20,7 @@ import { graceMsOf } from '../../queue/attempt/grace.js';
 import type { AttemptEnd } from '../../queue/attempt/rules/verdict.js';
 import { type EndedAttempt, failureOf, isCausedByStore, settleAttempt, unstarted } from '../../queue/attempt/settle.js';
 import type { Verdict } from '../../queue/attempt/store.js';
+import { conversationOfTask } from '../../queue/dead-letters/position.js';
 import type { Policies } from '../../queue/policy.js';
 import type { TaskBackup } from '../../queue/task/backup.js';
 import { Suspended } from '../../queue/task/errors.js';
@@ -290,8 +291,9 @@ export class Executor {
   #endGrace(): void {
     const { tasks, emitter } = this.#deps;
     const { grant, message } = this.#offered.task;
-    const isExclusive = this.#lifetime.lockHolder.hasStoredLocks || graceMsOf(grant, message) !== undefined;
-    if (isExclusive) this.#prolongGrace();
+    // The next turn of a chat does not call a tool that still runs, so it need not wait for one that hangs.
+    const isWaitedFor = graceMsOf(grant, message) !== undefined && conversationOfTask(message) === undefined;
+    if (this.#lifetime.lockHolder.hasStoredLocks || isWaitedFor) this.#prolongGrace();
     const report = async () => this.attempt.client.instance.closed || tasks.extend(grant.id, grant.token, 0);
     inBackground(emitter, 'end a grace period', this.#lifetime.returned.then(report));
   }

@@ -2,6 +2,7 @@
 
 import { type ErrorRecord, errorRecord } from '../../../base/errors/record.js';
 import { inBatches } from '../../../base/in-batches.js';
+import { mayAccess } from '../../../core/permissions.js';
 import { totalsByCap } from '../../../core/policies/backlog/waitlist/store.js';
 import { tenantOf } from '../../../core/policies/breakers/contract.js';
 import { fleetWideBreakers, releaseOfBreaker } from '../../../core/policies/breakers/rules.js';
@@ -196,7 +197,8 @@ async function supersededOf(
   if (task.status !== 'dead' || task.retired_by !== undefined) return {};
   try {
     const superseded = await findSupersededTask(sharedBy(stores).ancestry, task.id);
-    return superseded ? { superseded } : { awaitsSuperseded: await awaitsSuperseded(stores, task) };
+    if (superseded) return { superseded };
+    return { awaitsSuperseded: (await mayAccess(stores, 'deadLetters')) && (await awaitsSuperseded(stores, task)) };
   } catch (error) {
     if (errorRecord(error).code === 'STORE_UNAVAILABLE') return {};
     throw error;

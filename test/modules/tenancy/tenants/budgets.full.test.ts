@@ -72,6 +72,7 @@ describe.each(TRANSPORTS)('an agent %s', (transport) => {
     expect(await whyOf(client, second.id)).toMatchObject({ hint: command });
     expect(await needs()).toMatchObject([{ tenant, until: resets_at, command }]);
     expect(await client.tenants.get(tenant)).toMatchObject({ status: 'spent', remaining: { usd: 0, tokens: 9 } });
+    await client.tenants.create({ name: 'bits' });
     for (const other of ['bits', undefined]) expect((await outcome({ tenant: other })).status).toBe('completed');
 
     await client.budgets.raise(second.id, { usd: 200 }, { replay: true });
@@ -161,6 +162,7 @@ describe.each(TRANSPORTS)('an agent %s', (transport) => {
         message: expect.stringContaining("the tenant 'Acme.eu'"),
       });
     expect(ran).toEqual([]);
+    await client.tenants.create({ name: 'acme-eu' });
     for (const name of ['Acme.eu', 'acme-eu']) expect((await outcome({ tenant: name })).status).toBe('completed');
     await expect(client.tenants.create({ name: 'acme.eu' })).rejects.toThrow('only in case');
   });

@@ -42,9 +42,9 @@ beforeAll(async () => {
   ];
   const worker = await world.until(agent('worker', offers, { concurrency: 8 }).start(client));
   stop = () => worker.stop();
-  await world.until(client.subscribe('heard', async ({ data }) => void (await client.submit('hop', data))));
+  await world.until(client.subscribe('heard', async ({ data }, { client }) => void (await client.submit('hop', data))));
   const { threads } = client.onBehalfOf({ traceparent: '', author: 'listener' });
-  await threads.listen(async ({ text }) => void (await client.submit('hop', JSON.parse(text))));
+  await threads.listen(async ({ text }, { client }) => void (await client.submit('hop', JSON.parse(text))));
   const task = { capability: 'hop', parameters: '${event.data}' };
   await world.until(client.triggers.set({ name: 'all', when: { topic: 'triggering' }, task }));
 });
@@ -56,7 +56,7 @@ afterAll(async () => {
 it('reaches the end of any chain, through its own client or with a named tenant', async () => {
   const hops = Object.keys(HOPS).flatMap((name) => [
     `${name} own`,
-    ...(/request|broadcast/.test(name) ? [] : [`${name} outer`]),
+    ...(/request|broadcast|thread/.test(name) ? [] : [`${name} outer`]),
   ]);
   // A trigger ignores the events that it has caused.
   const chains = fc.uniqueArray(fc.constantFrom(...hops), { selector: (hop) => hop.split(' ')[0], maxLength: 5 });

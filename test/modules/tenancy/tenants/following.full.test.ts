@@ -50,14 +50,16 @@ it('finds the keys of a tenant, including those that an earlier release has not 
   expect((await tenants.get('acme')).keys.map((key) => key.id).sort()).toEqual([id, 'older'].sort());
 });
 
-it('starts work for --tenant, and warns of caps that cannot apply', async () => {
+it('starts work for --tenant, and refuses caps that cannot apply', async () => {
   await w.client.tenants.create({ name: 'globex', budget: { usd: 1 } });
   expect((await muster(['request', 'whose', 'whose', '--tenant', 'globex'], environmentOf(w))).out).toContain('globex');
   const add = (...options: string[]) =>
     muster(['schedule', 'add', 'daily', '-c', 'whose', '--every', '1d', ...options], environmentOf(w));
   expect(await add('--budget', 'uds=5')).toMatchObject({ code: 2, err: expect.stringContaining("did you mean 'usd'") });
   expect((await add('--tenant', 'globx')).err).toContain("did you mean 'globex'");
-  expect((await w.client.schedules.get('daily'))?.task.tenant).toBe('globx');
+  expect(await w.client.schedules.get('daily')).toBeUndefined();
+  await add('--tenant', 'globex');
+  expect((await w.client.schedules.get('daily'))?.task.tenant).toBe('globex');
 });
 
 it('erases the deliveries, chart series and plain workflows of a tenant that has no tasks left', async () => {
