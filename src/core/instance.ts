@@ -95,6 +95,8 @@ export interface ProcessPorts {
   readonly storageUse?: () => Promise<Record<string, number>>;
   /** Set in the private world of a check or rehearsal: by task, its Trial (engine/trial.ts). */
   readonly trials?: ReadonlyMap<string, object | undefined>;
+  /** Set in a ManualWorld: advances its clock until the promise settles. */
+  readonly advanceUntil?: (promise: Promise<void>) => Promise<void>;
   close(): Promise<void>;
 }
 
@@ -289,7 +291,7 @@ export abstract class CoreInstance {
     });
     const { names, random } = ports;
     this.topics = new TopicPublisher(this);
-    this.listeners = new Listeners(clock, config.MUSTER_DRAIN_MS);
+    this.listeners = new Listeners(clock, config.MUSTER_DRAIN_MS, (disposal) => this.whileClockRuns(disposal));
     this.losses = new Losses(clock, emitter);
     const publish = (message: OutgoingMessage): Promise<void> => this.topics.send(message);
     this.requests = new Requests({
@@ -416,6 +418,11 @@ export abstract class CoreInstance {
 
   get closed(): boolean {
     return this.#closing !== undefined;
+  }
+
+  /** A disposal may wait for handlers, and `await using` gives a test no chance to advance a manual clock meanwhile. */
+  whileClockRuns(disposal: Promise<void>): Promise<void> {
+    return this.ports.advanceUntil?.(disposal) ?? disposal;
   }
 
   /** Flushes buffers, then stops all services. Pending calls reject with CLOSED. Does not close the ports. */

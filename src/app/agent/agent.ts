@@ -50,7 +50,7 @@ const REAPED_MS = 2500;
 const CLEAN_UP_MS = 1000;
 
 /** An agent that has joined the fleet. See docs/guides/agents.md. */
-export class RunningAgent {
+export class RunningAgent implements AsyncDisposable {
   /** The id passed to agent(). */
   readonly id: string;
   /** A client that shares the agent's connections. Closing it stops the agent. */
@@ -447,11 +447,15 @@ export class RunningAgent {
   /**
    * Waits up to MUSTER_DRAIN_MS for running tasks, requests and listeners, hands back the tasks that are still running
    * (without using up an attempt), leaves the registry and disconnects. A task that runs steps is handed back as soon as
-   * its running steps have finished.
+   * its running steps have finished. `await using` calls it at the end of the block.
    */
   stop(): Promise<void> {
     this.#stopping ??= this.#leave(this.#instance.config.MUSTER_DRAIN_MS);
     return excusingCaller(this.#stopping);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#instance.whileClockRuns(this.stop());
   }
 
   async #leave(drainMs: number): Promise<void> {

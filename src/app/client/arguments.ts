@@ -10,12 +10,15 @@ import { refusePromise } from '../../base/validation/promises.js';
 import { refuseOptions } from '../../base/validation/surplus.js';
 
 type Method = (...args: never[]) => unknown;
-type MethodName<T> = { [Name in keyof T]: T[Name] extends Method ? Name : never }[keyof T];
+type MethodName<T> = { [Name in keyof T]: T[Name] extends Method ? Name : never }[keyof T & string];
 type Arity<T> = T extends { (...args: infer First): unknown; (...args: infer Last): unknown }
   ? Required<First | Last>['length']
   : never;
 type Arities<T> = { readonly [Name in MethodName<T>]: Arity<T[Name]> };
-type Feature<Client> = Exclude<keyof Client, MethodName<Client> | 'callerContext' | 'direct' | 'identity' | 'instance'>;
+type Feature<Client> = Exclude<
+  keyof Client & string,
+  MethodName<Client> | 'callerContext' | 'direct' | 'identity' | 'instance'
+>;
 interface Tables<Client> {
   readonly client: Arities<Client>;
   readonly features: { readonly [Name in Feature<Client>]: Arities<Client[Name]> };

@@ -2,6 +2,9 @@
 // subscribes to events. Handlers get one as `context.client`, which propagates the trace and root of their task.
 // This facade declares and documents the API. The files beside it have the logic.
 
+// A project whose `lib` lacks `await using` can still compile against these declarations.
+/// <reference lib="esnext.disposable" preserve="true" />
+
 import { excusingCaller } from '../../base/async/running-handlers.js';
 import { type Calls, directCalls } from '../../base/calls.js';
 import type {
@@ -99,7 +102,7 @@ const webStreams = () =>
   require('../../integrations/ai/web/serve.js') as typeof import('../../integrations/ai/web/serve.js');
 
 /** Submits and manages work. Get one from connect(), or use `context.client` in a handler. See docs/guides/tasks.md. */
-export class Client {
+export class Client implements AsyncDisposable {
   readonly #scope: Scope;
   readonly #close: () => Promise<void>;
   #features: Partial<Record<keyof typeof FEATURES, object>> | undefined;
@@ -614,13 +617,17 @@ export class Client {
 
   /**
    * Stops the listeners and agents that use this client, waiting up to MUSTER_DRAIN_MS for each kind. Then flushes
-   * buffered messages and closes the connections.
+   * buffered messages and closes the connections. `await using` calls it at the end of the block.
    */
   close(): Promise<void> {
     const { listeners, agentId } = this.#scope.instance;
     // An agent stops its listeners after its tasks, and the client of a handler closes nothing.
     if (listeners.isEmpty || agentId !== undefined || this.#scope.origin !== undefined) return this.#close();
     return excusingCaller(listeners.stop().then(this.#close));
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 
   #feature<Name extends keyof typeof FEATURES>(name: Name): ReturnType<(typeof FEATURES)[Name]> {

@@ -6,12 +6,12 @@ import { Instance, type Ports } from '../instance.js';
 import type { MetricsEndpoint } from '../telemetry/metrics-endpoint.js';
 import { servicesOf } from './services.js';
 
-export interface Manager {
+export interface Manager extends AsyncDisposable {
   /** The manager's instance, with its stores and its connection to RabbitMQ. */
   readonly instance: Instance;
   /** The address of /metrics; undefined if it is not served. */
   readonly metricsUrl: string | undefined;
-  /** Stops the services and disconnects. Other managers continue. */
+  /** Stops the services and disconnects. Other managers continue. `await using` calls it at the end of the block. */
   stop(): Promise<void>;
 }
 
@@ -45,14 +45,11 @@ export async function startManager(
     if (!instance.closed) reportFailure(instance.emitter, 'ladder', error);
   });
   let stopping: Promise<void> | undefined;
-  return {
-    instance,
-    metricsUrl: metrics?.url,
-    stop() {
-      stopping ??= end().then(closePorts);
-      return stopping;
-    },
+  const stop = (): Promise<void> => {
+    stopping ??= end().then(closePorts);
+    return stopping;
   };
+  return { instance, metricsUrl: metrics?.url, stop, [Symbol.asyncDispose]: stop };
 }
 
 async function serveMetrics(instance: Instance, port: number): Promise<MetricsEndpoint> {

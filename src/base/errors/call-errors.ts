@@ -25,3 +25,8 @@ export const NotSupported = defineError(
   { status: 501, retryable: false },
   (what: string, instead: string) => `${what}. ${instead}.`,
 );
+export const Closed = defineError(
+  'CLOSED',
+  { status: 503, retryable: false },
+  (what: string) => `${what} is closed. Nothing was sent; connect again.`,
+);

@@ -4,7 +4,7 @@
 import { isBrokerFault, isBrokerLimit } from '../net/broker-reasons.js';
 import { defineError } from './muster-error.js';
 
-export { ApiUnavailable, InvalidConfig, InvalidInput, NotSupported } from './call-errors.js';
+export { ApiUnavailable, Closed, InvalidConfig, InvalidInput, NotSupported } from './call-errors.js';
 
 // Size and time limits. Dead-letter fingerprints hash these three messages and that of MALFORMED, so rewording them
 // splits existing groups.
@@ -160,11 +160,6 @@ export const PostgresRolesRefused = defineError(
 );
 
 // Connections, settings and packages.
-export const Closed = defineError(
-  'CLOSED',
-  { status: 503, retryable: false },
-  (what: string) => `${what} is closed. Nothing was sent; connect again.`,
-);
 export const SecretUnavailable = defineError(
   'SECRET_UNAVAILABLE',
   { status: 503, retryable: true },

@@ -147,5 +147,5 @@ async function reserveInRequest(context: Context, given: Amounts): Promise<Reser
     estimate: { ...payer.spender(), used },
   });
   onEnd(context, () => inBackground(context.client.instance.emitter, 'release reservations', release()));
-  return { amounts: used, settle, release };
+  return { amounts: used, settle, release, [Symbol.asyncDispose]: release };
 }

@@ -28,7 +28,7 @@ export interface ApiOptions {
   readonly authenticator: Authenticator;
 }
 
-export interface Api {
+export interface Api extends AsyncDisposable {
   readonly url: string;
   readonly app: FastifyInstance;
   /**
@@ -56,7 +56,7 @@ async function start(client: Client, options: ApiOptions): Promise<Api> {
   services.pusher.start();
   services.leases.start();
   let stopped: Promise<void> | undefined;
-  const stop = async (): Promise<void> => {
+  const drain = async (): Promise<void> => {
     const { clock } = client.instance.ports;
     const endsAt = clock.monotonic() + client.instance.config.MUSTER_DRAIN_MS;
     services.leases.stop();
@@ -69,15 +69,12 @@ async function start(client: Client, options: ApiOptions): Promise<Api> {
     await services.callbacks.drain(Math.max(0, endsAt - clock.monotonic()));
     await metricsServer?.close();
   };
-  return {
-    url,
-    app,
-    stop() {
-      stopping.abort();
-      stopped ??= stop();
-      return stopped;
-    },
+  const stop = (): Promise<void> => {
+    stopping.abort();
+    stopped ??= drain();
+    return stopped;
   };
+  return { url, app, stop, [Symbol.asyncDispose]: stop };
 }
 
 /** Opens the API port and, if configured, the metrics port. If either fails, both are closed. */

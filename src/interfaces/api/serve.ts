@@ -13,7 +13,7 @@ import { RedisKeyStore } from '../../core/access/redis-store.js';
 import { durableKeys } from '../../modules/storage/recovery/configured.js';
 import { startApi } from './api.js';
 
-export interface ServedApi {
+export interface ServedApi extends AsyncDisposable {
   readonly url: string;
   readonly instance: string;
   stop(): Promise<void>;
@@ -49,7 +49,7 @@ async function start(options: ConnectOptions): Promise<ServedApi> {
     const authenticator = openAccess(config, keys, ports.clock, isLoopback(host));
     const api = await startApi(client, { host, port, authenticator });
     closeSteps.unshift(() => api.stop());
-    return { url: api.url, instance: id, stop: close };
+    return { url: api.url, instance: id, stop: close, [Symbol.asyncDispose]: close };
   } catch (error) {
     await close();
     throw error;

@@ -1,5 +1,8 @@
 // The methods of `muster/client`. They have the names, results and errors of the SDK's Client.
 
+// A project whose `lib` lacks `await using` can still compile against these declarations.
+/// <reference lib="esnext.disposable" preserve="true" />
+
 import { InvalidInput, NotSupported } from '../../base/errors/call-errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import type { Priority, PriorityInput } from '../../base/priority.js';
@@ -72,8 +75,11 @@ export function createClient(options: HttpClientOptions): HttpClient {
   return new HttpClient(options);
 }
 
-/** Submits and follows work through the HTTP API. Every call can also reject with API_UNAVAILABLE or FORBIDDEN. */
-export class HttpClient {
+/**
+ * Submits and follows work through the HTTP API. Every call can also reject with API_UNAVAILABLE or FORBIDDEN. With
+ * `await using`, its waits and streams reject with CLOSED at the end of the block.
+ */
+export class HttpClient implements AsyncDisposable {
   readonly #api: Transport;
 
   /** Use createClient(). */
@@ -325,6 +331,10 @@ export class HttpClient {
       return posted || options.idempotencyKey === undefined;
     },
   };
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#api.endWaits();
+  }
 
   /** Sends a change once, and resolves to one field of the response. */
   async #change<T>(

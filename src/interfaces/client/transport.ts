@@ -2,7 +2,7 @@
 //
 // Invariant: a request that may have had an effect is sent again only if it is safe to repeat.
 import { exponentialMs } from '../../base/async/backoff.js';
-import { ApiUnavailable, InvalidConfig, InvalidInput } from '../../base/errors/call-errors.js';
+import { ApiUnavailable, Closed, InvalidConfig, InvalidInput } from '../../base/errors/call-errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { jsonLoss } from '../../base/json/loss.js';
 import { checkOptions } from '../../base/validation/options.js';
@@ -51,6 +51,9 @@ const concernsOneTry = (error: unknown): boolean =>
 export class Transport {
   readonly #url: string;
   readonly #options: HttpClientOptions;
+  /** The open long polls and streams. They share no signal, because some platforms bind a signal to one request. */
+  readonly #waits = new Set<Limit>();
+  #isClosed = false;
 
   constructor(options: HttpClientOptions) {
     checkOptions('createClient', options, {
@@ -117,13 +120,18 @@ export class Transport {
   /** Sends the request once, and yields the body of a successful response as it arrives. */
   async *read(request: ApiRequest): AsyncGenerator<string, void> {
     const { path, query = {}, signal } = request;
-    signal?.throwIfAborted();
+    const checkWanted = (): void => {
+      signal?.throwIfAborted();
+      if (request.waits && this.#isClosed) throw Closed('The client');
+    };
+    checkWanted();
     const given = Object.entries(query).flatMap(([name, value]) => (value === undefined ? [] : [[name, `${value}`]]));
     const url = `${this.#url}/api/v1${path}${given.length > 0 ? '?' : ''}${new URLSearchParams(given as [string, string][])}`;
     const init = this.#initOf(request);
     const send = this.#options.fetch ?? fetch;
     const silenceMs = request.waits ? SILENCE_MS : (this.#options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS);
     const silence = limited(silenceMs, signal);
+    if (request.waits) this.#waits.add(silence);
     try {
       const response = await send(url, { ...init, signal: silence.signal });
       if (!response.ok) throw this.#errorOf(response, await response.text());
@@ -136,14 +144,21 @@ export class Transport {
         silence.start();
       }
     } catch (error) {
-      signal?.throwIfAborted();
+      checkWanted();
       if (error instanceof MusterError) throw error;
       const { message, cause } = Object(error);
       const why = silence.signal.aborted ? `it was silent for ${silenceMs} ms` : cause?.message || message;
       throw this.unavailable(why, error);
     } finally {
       silence.end();
+      this.#waits.delete(silence);
     }
+  }
+
+  /** Other requests complete, since they may have an effect. */
+  endWaits(): void {
+    this.#isClosed = true;
+    for (const wait of this.#waits) wait.end();
   }
 
   parse<T>(text: string): T {

@@ -13,18 +13,26 @@ export interface Listener {
   abandon?(): void;
 }
 
+/** A running listener. `await using` cancels it at the end of the block, and waits for its running handler. */
+export interface Listening extends AsyncDisposable {
+  /** Stops listening, without waiting for a running handler. */
+  cancel(): void;
+}
+
 export class Listeners {
   /** Called when the first listener is added, and when the last one is removed. */
   onActive: ((isActive: boolean) => void) | undefined;
   readonly #clock: Clock;
   readonly #drainMs: number;
+  readonly #whileClockRuns: (disposal: Promise<void>) => Promise<void>;
   readonly #all = new Map<Listener, RunningHandlers>();
   /** Monotonic. Set once the process is stopping. */
   #deadline: number | undefined;
 
-  constructor(clock: Clock, drainMs: number) {
+  constructor(clock: Clock, drainMs: number, whileClockRuns: (disposal: Promise<void>) => Promise<void>) {
     this.#clock = clock;
     this.#drainMs = drainMs;
+    this.#whileClockRuns = whileClockRuns;
   }
 
   get isEmpty(): boolean {
@@ -50,7 +58,7 @@ export class Listeners {
   async listen<R>(
     handler: (record: R) => void | Promise<void>,
     serviceOf: (handler: (record: R) => Promise<void>) => { start(): Promise<void>; stop(): void },
-  ): Promise<{ cancel(): void }> {
+  ): Promise<Listening> {
     const handlers = new RunningHandlers();
     const service = serviceOf((record) => handlers.run(() => handler(record)));
     await service.start();
@@ -61,6 +69,7 @@ export class Listeners {
         listener.stop();
         this.#removeWhenEnded(listener, handlers);
       },
+      [Symbol.asyncDispose]: () => this.#whileClockRuns(this.cancel(listener)),
     };
   }
 

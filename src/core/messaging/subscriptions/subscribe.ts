@@ -24,8 +24,8 @@ export interface SubscribeOptions {
   readonly replace?: boolean | undefined;
 }
 
-/** A running subscription. */
-export interface Subscribed {
+/** A running subscription. `await using` cancels it at the end of the block. */
+export interface Subscribed extends AsyncDisposable {
   /** Stops receiving events, and waits up to MUSTER_DRAIN_MS for the running handlers. */
   cancel(): Promise<void>;
 }
@@ -94,7 +94,7 @@ export async function subscribe(
     void cancel();
     throw error;
   }
-  return { cancel };
+  return { cancel, [Symbol.asyncDispose]: () => instance.whileClockRuns(cancel()) };
 }
 
 async function treeFilter(instance: CoreInstance, root: string): Promise<TransientOptions['filter']> {

@@ -12,7 +12,7 @@ import { type BudgetStore, type Fit, NO_BUDGET, type StoredBudget, type StoredRe
 import { budgetsOf, tenantOfBudget } from './tenant.js';
 
 /** Amounts that are set aside until they are settled or released, or their attempt ends. */
-export interface Reservation {
+export interface Reservation extends AsyncDisposable {
   /** What is reserved, by unit. */
   readonly amounts: Amounts;
   /**
@@ -20,7 +20,7 @@ export interface Reservation {
    * Only the first call counts. The usage is recorded even if it exceeds the reservation, or the attempt has ended.
    */
   settle(this: void, used?: Amounts, options?: UsageOptions): Promise<Amounts>;
-  /** Gives the amounts back. Has no effect after settle(), so it can stand in a `finally` block. */
+  /** Gives the amounts back. Has no effect after settle(). `await using` calls it at the end of the block. */
   release(this: void): Promise<void>;
 }
 

@@ -91,9 +91,9 @@ export class Locks {
    */
   acquire<T>(lock: string, work: (held: HeldLock) => T | Promise<T>, options?: LockOptions): Promise<T>;
   /**
-   * Waits for a lock, which the caller must release(). In a handler, all locks acquired this way belong to one holder.
-   * Elsewhere, a second call for the same lock waits for the first, and deadlocks between such calls are then no longer
-   * detected.
+   * Waits for a lock, which the caller must release(), or declare with `await using`. In a handler, all locks acquired
+   * this way belong to one holder. Elsewhere, a second call for the same lock waits for the first, and deadlocks between
+   * such calls are then no longer detected.
    */
   acquire(lock: string, options?: LockOptions): Promise<HeldLock>;
   async acquire<T>(
@@ -128,7 +128,7 @@ export class Locks {
       this.#open.delete(ticket);
       await held.release();
     };
-    return { ...held, release };
+    return { ...held, release, [Symbol.asyncDispose]: release };
   }
 
   #request(lock: string, options: LockOptions | undefined, outer: readonly string[]) {

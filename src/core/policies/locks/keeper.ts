@@ -79,8 +79,8 @@ export interface AcquireOptions {
   readonly within: readonly string[];
 }
 
-/** A lock that is held. */
-export interface HeldLock {
+/** A lock that is held. `await using` releases it at the end of the block. */
+export interface HeldLock extends AsyncDisposable {
   /** The name of the lock. */
   readonly lock: string;
   /**
@@ -334,12 +334,14 @@ export class LockKeeper {
     // The timeout and the caller's signal apply only to the wait. The end of the attempt still releases the lock.
     for (const off of offs.splice(0)) off();
     offs.push(onAbort(claim.holder.signal, (reason) => this.#endAfterHandler(claim, reason)));
+    const release = (): Promise<void> => this.#release(claim);
     claim.resolve({
       lock,
       token,
       signal: claim.abort.signal,
       extend: (ms) => this.#extend(claim, ms),
-      release: () => this.#release(claim),
+      release,
+      [Symbol.asyncDispose]: release,
     });
   }
 

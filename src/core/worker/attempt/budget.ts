@@ -60,7 +60,7 @@ interface Section {
 const current = new AsyncLocalStorage<Section>();
 
 /** The reservation of a model call, which makes its own charge. */
-export interface CallReservation extends Reservation {
+export interface CallReservation extends Omit<Reservation, keyof AsyncDisposable> {
   /** The id of the reservation, which the charge must end in the same write. */
   readonly id: string;
   /** The id of that charge. */
@@ -138,7 +138,7 @@ export class AttemptBudget {
     const wanted = validate(amounts, given, 'The reservation');
     const terms = { needed: wanted, estimate: { ...this.#deps.spender(), used: wanted } };
     const { settle, release } = await this.#reserve(terms, { ...options, ifInterrupted: this.#deps.ifInterrupted });
-    return { amounts: wanted, settle, release };
+    return { amounts: wanted, settle, release, [Symbol.asyncDispose]: release };
   }
 
   /** For a caller that charges the amount itself, in whichever attempt. An interruption charges no estimate. */

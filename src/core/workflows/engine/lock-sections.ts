@@ -98,12 +98,14 @@ export class LockSections implements WorkflowLocks {
     // A replay for compensation has no result for a section that was added to the code later.
     const { ticket = '', token = 0 } = (await (this.#tickets?.acquire(this.#engine, step, checked) ?? acquire())) ?? {};
     const holding = this.#tickets?.holding(ticket);
+    const release = (): Promise<void> => unlock().catch(() => undefined);
     const held: HeldLock = {
       lock,
       token: holding?.token ?? token,
       signal: holding?.signal ?? new AbortController().signal,
       extend: this.#extender(name, lock, holding),
-      release: () => unlock().catch(() => undefined),
+      release,
+      [Symbol.asyncDispose]: release,
     };
     let unlocking: Promise<void> | undefined;
     const unlock = (): Promise<void> => {

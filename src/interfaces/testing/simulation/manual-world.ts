@@ -36,7 +36,7 @@ export interface HandlerTrialOptions extends Pick<SubmitOptions, 'labels' | 'ten
 }
 
 /** Muster in memory, on a clock that the test advances. See docs/guides/testing.md. */
-export class ManualWorld {
+export class ManualWorld implements AsyncDisposable {
   /** The clock of the world, which does not follow real time. */
   readonly clock: ManualClock;
   /** Submits tasks, and starts agents: `agent('ann', offers).start(world.client)`. */
@@ -74,19 +74,20 @@ export class ManualWorld {
     const config = isolatedConfig({ MUSTER_LOG_LEVEL: 'silent' });
     const managerPorts = portsOf(world);
     const manager = await startManager(managerPorts, config, 0, () => managerPorts.close());
-    const ports = portsOf(world);
+    const ports = { ...portsOf(world), advanceUntil: (promise: Promise<void>): Promise<void> => opened.until(promise) };
     const instance = await Instance.open(ports, config, 'client');
     const client = new Client(instance, async () => {
       await instance.close();
       await ports.close();
     });
-    return new ManualWorld(clock, world, client, async () => {
+    const opened = new ManualWorld(clock, world, client, async () => {
       // Time stands still here, so a wait for a running handler would never end.
       instance.listeners.close();
       await client.close();
       await manager.stop();
       world.broker.close();
     });
+    return opened;
   }
 
   /**
@@ -183,9 +184,13 @@ export class ManualWorld {
   /** Resolves after `ms` on the world's clock, and does not advance it. For fakes of services that take time. */
   readonly sleep = (ms: number): Promise<void> => new Promise((resolve) => this.clock.after(ms, resolve));
 
-  /** Closes everything. Stop agents first. */
+  /** Closes everything. Stop agents first. `await using` calls it at the end of the block. */
   close(): Promise<void> {
     return this.until(this.#close());
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 }
 

@@ -10,6 +10,7 @@ import { readList } from '../../../base/read-list.js';
 import { checkFilter, checkOptions, type NamesOf } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CallerContext } from '../../../core/context/caller-context.js';
+import type { Listening } from '../../../core/messaging/events/listeners.js';
 import { marked } from '../../../core/policies/untrusted/marked.js';
 import type { ListenerContext } from '../../../core/ports/listener-context.js';
 import { idOfKey } from '../../../core/queue/submit/prepare.js';
@@ -188,7 +189,7 @@ export class Threads<Client = unknown> {
    */
   async listen(
     handler: (message: Message, context: ListenerContext<Client>) => void | Promise<void>,
-  ): Promise<{ cancel(): void }> {
+  ): Promise<Listening> {
     const { identity, callerContext } = this.#deps;
     const deliver = callerContext.listener((record: MessageRecord, context) => {
       const input = this.#message(record);

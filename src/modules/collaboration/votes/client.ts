@@ -17,6 +17,7 @@ import { checkFilter, checkOptions, type NamesOf } from '../../../base/validatio
 import { validate } from '../../../base/validation/validate.js';
 import type { LimitedAwait, WaitOptions } from '../../../base/waiting.js';
 import type { CallerContext } from '../../../core/context/caller-context.js';
+import type { Listening } from '../../../core/messaging/events/listeners.js';
 import { marked } from '../../../core/policies/untrusted/marked.js';
 import type { ListenerContext } from '../../../core/ports/listener-context.js';
 import {
@@ -188,7 +189,7 @@ export class Votes<Client = unknown> {
    */
   async answer(
     handler: (vote: Vote, context: ListenerContext<Client>) => BallotSpec | undefined | Promise<BallotSpec | undefined>,
-  ): Promise<{ cancel(): void }> {
+  ): Promise<Listening> {
     const ask = this.#deps.callerContext.listener(async (vote: StoredVote, context) => {
       const input = toVote(vote);
       const { tenant } = context;
