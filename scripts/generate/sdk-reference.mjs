@@ -29,6 +29,8 @@ const FEATURE_SOURCES = [
 const FEATURE = new RegExp(`/src/(${FEATURE_SOURCES.join('|')})`);
 /** Public only for Muster's own agents, CLI and simulator. */
 const INTERNAL = /^(Client\.(instance|onBehalfOf)|RunningAgent\.start|Self\.process|MemoryWorld\.(?!clock$)\w+)$/;
+/** The description of an option that is accepted, but is omitted from the reference. */
+const WITHOUT_EFFECT = 'Has no effect.';
 /** Types without a section: internals, and helpers that only compute other types. */
 const OPAQUE =
   /^(Instance|Config|Ports|Printable|Generated|BaseEntry|Clock|Random|Memory(?!World$)\w+|CapabilityContract|ResultOf|Bytes|Json|Checked|Named|McpTools|Chunks|Sending|MusterEvents)$/;
@@ -184,7 +186,7 @@ function sectionOf(symbol, page, entry) {
       .flatMap((side) => checker.getPropertiesOfType(side))
       .filter((one) => isOwn(one) && !/^(#|__)/.test(one.name) && !INTERNAL.test(`${symbol.name}.${one.name}`))
       .map((one) => itemOf(one))
-      .filter((one) => !isHidden(one.node));
+      .filter((one) => !isHidden(one.node) && one.says !== WITHOUT_EFFECT);
   if (section.members.length > 0) section.mentions = [];
   if (section.members.length > 0 || type.isUnionType())
     namesOfTypes.set(type.id, namesOfTypes.get(type.id) ?? symbol.name);

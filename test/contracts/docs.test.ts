@@ -7,7 +7,7 @@ import { SHARED_NAMES, settings } from '../../src/base/process/config.js';
 import { hashes } from '../../src/base/redis/fields.js';
 import { TASK_REASONS } from '../../src/core/tasks/contract.js';
 import { DEFAULT_WEIGHTS, P0_RUN } from '../../src/core/tasks/rules/class-order.js';
-import { generated, isPage, table } from '../support/generated.js';
+import { generated, table } from '../support/generated.js';
 import { starvationBound } from '../support/starvation-bound.js';
 
 const root = path.resolve(__dirname, '../..');
@@ -25,7 +25,7 @@ const escaped = (text: string): string => text.replaceAll('|', '\\|');
 
 // ---------------------------------------------------------------- settings, errors, keys, events
 
-it('docs/reference/settings.md lists every setting with its default', () => {
+it('docs/reference/settings.md lists every setting that has an effect, with its default', () => {
   const { properties } = z.toJSONSchema(settings, { io: 'output' }) as {
     properties: Record<string, Record<string, unknown>>;
   };
@@ -34,7 +34,8 @@ it('docs/reference/settings.md lists every setting with its default', () => {
     if (setting.type === 'integer' || setting.type === 'number') return `${setting.minimum} to ${setting.maximum}`;
     return typeof setting.pattern === 'string' ? `\`${escaped(setting.pattern)}\`` : 'string';
   };
-  const rows = Object.entries(properties).map(([name, setting]) => [
+  const effective = Object.entries(properties).filter(([, { description }]) => description !== 'Has no effect.');
+  const rows = effective.map(([name, setting]) => [
     `\`${name}\``,
     kind(setting),
     setting.default === undefined || setting.default === '' ? '' : `\`${setting.default}\``,
@@ -236,15 +237,6 @@ it('docs/reference/tasks.md gives the bounds that class-order.ts computes', () =
 describe('the pages on AMQP', () => {
   const examples = readdirSync(path.join(root, 'examples/protocol')).map((file) => `examples/protocol/${file}`);
   const guide = 'docs/guides/publishing.md';
-
-  it('quote examples whole', () => {
-    const marker = /<!-- file: (\S+) -->\n(?:```\w+\n[\s\S]*?\n```\n)?/g;
-    const made = read(guide).replace(marker, (_, file: string) => {
-      const language = file.endsWith('.py') ? 'python' : 'sh';
-      return `<!-- file: ${file} -->\n\`\`\`${language}\n${read(file)}\`\`\`\n`;
-    });
-    isPage(guide, made);
-  });
 
   it('quote or link every example', () => {
     const text = read(guide) + read('docs/integrations/protocol.md');

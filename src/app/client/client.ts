@@ -441,8 +441,8 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Sums the usage that handlers reported with `context.spend()`. Rejects with INVALID_INPUT, or with TASK_NOT_FOUND for
-   * an unknown `root`.
+   * Sums the automatic charges of model calls, and the usage that handlers reported with `context.spend()` or a
+   * reservation. Rejects with INVALID_INPUT, or with TASK_NOT_FOUND for an unknown `root`.
    */
   async costs(query: CostQuery = {}): Promise<CostReport> {
     const { queryCosts } =
