@@ -1,4 +1,4 @@
-// A handler streams a file to the blob store. See docs/guides/large-values.md.
+// A handler streams a file to the blob store.
 import { agent, capability, connect } from 'muster';
 
 async function* rows(count) {
@@ -8,10 +8,8 @@ const squares = capability('squares').handle(async ({ count }, context) => ({
   file: await context.artifact('squares.csv', rows(count), { type: 'text/csv' }),
 }));
 
-const client = await connect();
-const ann = await agent('ann', [squares]).start(client);
+await using client = await connect();
+await agent('ann', [squares]).start(client);
 const { file } = await client.result(await client.submit('squares', { count: 3 }));
 console.log(file.name, file.size);
 console.log(String(await client.artifacts.bytes(file)).trim());
-await ann.stop();
-await client.close();

@@ -1,12 +1,12 @@
-// A chat route for the AI SDK's useChat. See docs/guides/streaming.md.
+// A chat route for the AI SDK's useChat.
 import { DefaultChatTransport, readUIMessageStream } from 'ai';
 import { agent, capability, connect } from 'muster';
 
-const client = await connect();
+await using client = await connect();
 const answer = capability('answer').handle(async (_, context) => {
   for (const text of ['Hello', ', ', 'world']) await context.emit(text);
 });
-const writer = await agent('writer', answer).start(client);
+await agent('writer', answer).start(client);
 
 // The route handler, such as app/api/chat/route.js in Next.js.
 async function POST(request) {
@@ -21,5 +21,3 @@ const stream = await transport.sendMessages({ chatId: 'c1', messages: [], trigge
 let message;
 for await (message of readUIMessageStream({ stream }));
 console.log(message.parts[0].text);
-await writer.stop();
-await client.close();

@@ -1,4 +1,4 @@
-// Tasks that share a budget. See docs/guides/budgets.md.
+// Tasks that share a budget.
 import { agent, capability, connect } from 'muster';
 
 const ask = capability('ask').handle(async ({ question }, context) => {
@@ -17,11 +17,9 @@ const research = capability('research').handle(async ({ questions }, context) =>
   return answers.join('\n');
 });
 
-const client = await connect();
-const ann = await agent('ann', [ask, research]).start(client);
+await using client = await connect();
+await agent('ann', [ask, research]).start(client);
 const questions = ['why?', 'since when?', 'who?'];
 const task = await client.submit('research', { questions }, { budget: { tokens: 1000 } });
 console.log(await client.result(task));
 console.log((await client.budgets.get(task)).spent);
-await ann.stop();
-await client.close();

@@ -1,7 +1,7 @@
-// Cancels a workflow together with the tasks that it submitted. See docs/guides/cancellation.md.
+// Cancels a workflow together with the tasks that it submitted.
 import { agent, capability, connect, workflow } from 'muster';
 
-const client = await connect();
+await using client = await connect();
 let onStarted;
 const started = new Promise((resolve) => {
   onStarted = resolve;
@@ -17,13 +17,10 @@ const research = workflow('research', async (_, flow) => {
   await flow.step('reserve', () => 'seat 7', { undo: (seat) => console.log(`released ${seat}`) });
   return flow.task('summary', summarize, {});
 });
-const worker = await agent('worker', [research, summarize]).start(client);
+await agent('worker', [research, summarize]).start(client);
 
 const task = await client.submit(research, {});
 await started;
 const { descendants } = await client.cancel(task);
 await client.outcome(`${task.id}.undo-1`);
 console.log(`descendants cancelled: ${descendants}`);
-
-await worker.stop();
-await client.close();

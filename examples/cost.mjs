@@ -1,4 +1,4 @@
-// The cost of each customer and capability. See docs/guides/budgets.md.
+// The cost of each customer and capability.
 import { agent, capability, connect } from 'muster';
 
 const summarize = capability('summarize').handle(async ({ page }, context) => {
@@ -11,8 +11,8 @@ const research = capability('research').handle(async ({ pages }, context) => {
   await context.spend({ usd: 0.01, tokens: 300 });
 });
 
-const client = await connect();
-const ann = await agent('ann', [summarize, research]).start(client);
+await using client = await connect();
+await agent('ann', [summarize, research]).start(client);
 const acme = await client.submit('research', { pages: ['a', 'b', 'c'] }, { labels: { customer: 'Acme' } });
 const globex = await client.submit('research', { pages: ['d'] }, { labels: { customer: 'Globex' } });
 await Promise.all([client.result(acme), client.result(globex)]);
@@ -22,5 +22,3 @@ for (const query of [{ by: 'label:customer' }, { by: 'capability', root: acme }]
   // The key null groups the tasks that lack the label.
   for (const { key, cost } of items) if (key !== null) console.log(`${key}: ${cost.usd} USD, ${cost.tokens} tokens`);
 }
-await ann.stop();
-await client.close();

@@ -1,4 +1,4 @@
-// A reviewer hands risky changes off to an auditor. See docs/guides/collaboration.md.
+// A reviewer hands risky changes off to an auditor.
 import { agent, capability, connect } from 'muster';
 
 const audit = capability('audit').handle(async ({ pr }, context) => {
@@ -12,10 +12,8 @@ const review = capability('review').handle(async ({ pr }, context) => {
   return `${context.agent} approved #${pr}`;
 });
 
-const client = await connect();
-const ann = await agent('ann', review).start(client);
-const ben = await agent('ben', audit).start(client);
+await using client = await connect();
+await agent('ann', review).start(client);
+await agent('ben', audit).start(client);
 console.log(await client.result(await client.submit('review', { pr: 7 })));
 console.log(await client.result(await client.submit('review', { pr: 42 })));
-await Promise.all([ann.stop(), ben.stop()]);
-await client.close();

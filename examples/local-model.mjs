@@ -17,11 +17,9 @@ const answer = workflow('answer', (prompt, flow) => {
   return streamText({ model, prompt: prompt.ticket, maxOutputTokens: 100 }).text;
 });
 
-const client = await connect();
-const helpdesk = await agent('helpdesk', answer).start(client);
+await using client = await connect();
+await agent('helpdesk', answer).start(client);
 const task = await client.submit(answer, { ticket }, { budget: { tokens: 20_000 } });
 const { output, error } = await client.outcome(task);
 console.log(output ?? error.message);
 console.log((await client.costs({ root: task })).total);
-await helpdesk.stop();
-await client.close();

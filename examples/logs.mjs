@@ -1,4 +1,4 @@
-// A handler that logs, and a client that follows its lines. See docs/guides/task-trees.md.
+// A handler that logs, and a client that follows its lines.
 import { agent, capability, connect } from 'muster';
 
 const importOrders = capability('import-orders').handle(({ rows }, { log }) => {
@@ -6,12 +6,10 @@ const importOrders = capability('import-orders').handle(({ rows }, { log }) => {
   for (const { id, total } of rows) if (total < 0) log.warn('skipped an order', { id });
 });
 
-const client = await connect();
-const ann = await agent('ann', [importOrders]).start(client);
+await using client = await connect();
+await agent('ann', [importOrders]).start(client);
 const task = await client.submit(importOrders, { rows: [{ id: 7, total: -1 }] });
 
 for await (const { level, message, fields } of client.logs(task, { follow: true })) {
   console.log(level, message, JSON.stringify(fields));
 }
-await ann.stop();
-await client.close();

@@ -16,13 +16,11 @@ const rate = workflow('rate', async ({ complexity }, flow) => {
   return (await generateText({ model, output, prompt: 'Rate this review.', maxOutputTokens: 500 })).output;
 });
 
-const client = await connect();
-const critic = await agent('critic', rate).start(client);
+await using client = await connect();
+await agent('critic', rate).start(client);
 for (const complexity of ['low', 'high']) {
   const task = await client.submit(rate, { complexity }, { budget: { usd: 0.1 } });
   console.log(complexity, await client.result(task));
   const { items } = await client.costs({ by: 'model', root: task });
   for (const { key, cost, saved } of items) console.log(`  ${key}: ${cost.usd} USD, ${saved?.usd ?? 0} saved`);
 }
-await critic.stop();
-await client.close();

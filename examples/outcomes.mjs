@@ -1,4 +1,4 @@
-// A handler learns from the refusal of an earlier task. See docs/guides/rehearsal.md.
+// A handler learns from the refusal of an earlier task.
 import { setTimeout } from 'node:timers/promises';
 import { agent, capability, connect, describeOutcomes } from 'muster';
 
@@ -9,11 +9,9 @@ const announce = capability('announce').handle(async ({ draft }, context) => {
   return lessons;
 });
 
-const client = await connect();
-const ann = await agent('ann', announce).start(client);
+await using client = await connect();
+await agent('ann', announce).start(client);
 const first = await client.submit('announce', { draft: 'BUY NOW' });
 while (!(await client.refuse(first, { reason: 'Do not shout.' }))) await setTimeout(50);
 const lessons = await client.result(await client.submit('announce', {}));
 console.log(lessons.slice(lessons.indexOf('<')));
-await ann.stop();
-await client.close();

@@ -1,4 +1,4 @@
-// Runs the pattern in review-loop.yaml. See docs/guides/patterns.md.
+// Runs the pattern in review-loop.yaml.
 import { readFileSync } from 'node:fs';
 import { load } from 'js-yaml';
 import { agent, capability, connect, patterns } from 'muster';
@@ -9,11 +9,9 @@ const review = capability('review').handle(({ text }) =>
 );
 const release = capability('release').handle(({ text }) => `released: ${text}`);
 
-const client = await connect();
-const ops = await agent('ops', [write, review, release, patterns()]).start(client);
+await using client = await connect();
+await agent('ops', [write, review, release, patterns()]).start(client);
 const pattern = load(readFileSync(new URL('review-loop.yaml', import.meta.url), 'utf8'));
 const task = await client.submit('run-pattern', { pattern, input: { topic: 'Locks' } });
 console.log(await client.result(task));
 for (const { name } of await client.workflows.steps(task)) console.log(`- ${name}`);
-await ops.stop();
-await client.close();

@@ -15,13 +15,11 @@ const asking = ask.handle(async ({ prompt }) => {
   return response.text();
 });
 
-const client = await connect();
-const writer = await agent('writer', asking).start(client);
+await using client = await connect();
+await agent('writer', asking).start(client);
 for (const prompt of ['hello', '']) {
   const task = await client.submit(ask, { prompt }, { limits: ['model'] });
   const { output, reason } = await client.outcome(task);
   const { failed_attempts: failed, rate_limited: limited = 0 } = await client.task(task.id);
   console.log(`${output ?? reason}: ${failed} failed, ${limited} rate limited`);
 }
-await writer.stop();
-await client.close();

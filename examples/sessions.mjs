@@ -1,4 +1,4 @@
-// Three agents investigate a slow checkout together. See docs/guides/collaboration.md.
+// Three agents investigate a slow checkout together.
 import { agent, capability, connect } from 'muster';
 
 let queries = 0;
@@ -18,7 +18,7 @@ const investigate = capability('investigate').handle(async ({ id }, context) => 
   }
 });
 
-const client = await connect();
+await using client = await connect();
 const names = ['ann', 'bob', 'cid'];
 const agents = await Promise.all(names.map((name) => agent(name, investigate).start(client)));
 const session = await client.sessions.start('checkout-slow', { context: { service: 'checkout' } });
@@ -47,5 +47,3 @@ console.log((await session.finish(action.id, { result: 'created' })).status);
 await session.complete({ outcome: 'payments had no index', right: [...findings.map(({ id }) => id), guess] });
 const { state, outcome } = await session.read();
 console.log(`${state}: ${outcome}`);
-for (const one of agents) await one.stop();
-await client.close();

@@ -1,21 +1,13 @@
-// Reads the tree of a workflow. See docs/guides/task-trees.md.
 import { agent, capability, connect, workflow } from 'muster';
 
-const summarize = capability('summarize').handle(async ({ source }, context) => {
-  await context.spend({ tokens: source.length * 100 });
-  return `summary of ${source}`;
-});
+const summarize = capability('summarize').handle(({ source }) => `summary of ${source}`);
 const research = workflow('research', async ({ sources }, flow) => {
-  for (const [i, source] of sources.entries()) await flow.task(`summarize ${i + 1}`, summarize, { source });
+  for (const source of sources) await flow.task(`read the ${source}`, summarize, { source });
 });
 
-const client = await connect();
-const ann = await agent('ann', [research, summarize]).start(client);
-const task = await client.submit(research, { sources: ['wiki', 'archive'] });
+await using client = await connect();
+await agent('ann', [research, summarize]).start(client);
+const task = await client.submit(research, { sources: ['wiki', 'archive'] }, { labels: { customer: 'Acme' } });
 await client.result(task);
-
-const { nodes } = await client.tree(task);
-for (const { depth, name, status, subtree } of nodes)
-  console.log(`${'  '.repeat(depth)}${name}: ${status}, ${subtree.cost.tokens} tokens`);
-await ann.stop();
-await client.close();
+for (const { depth, name, status } of (await client.tree(task)).nodes) console.log(depth, name, status);
+for (const { labels } of await client.tasks({ parent: task.id })) console.log(labels.customer);

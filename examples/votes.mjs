@@ -1,7 +1,7 @@
 // Three agents decide whether a change may be merged. Two ballots are enough for a majority.
 import { agent, capability, connect } from 'muster';
 
-const client = await connect();
+await using client = await connect();
 const join = (name) => {
   const reviewing = capability('review').handle(() => null);
   return agent(name, reviewing).start(client);
@@ -18,5 +18,3 @@ console.log(`${decision}: ${yes} yes, ${no} no, ${silent} silent`);
 for (const { voter, choice, reason } of ballots) console.log(`${voter}: ${choice}, ${reason}`);
 
 await cy.client.votes.cast(vote, { choice: 'no' }).catch(({ code }) => console.log(`cy: ${code}`));
-for (const one of [ann, bob, cy]) await one.stop();
-await client.close();

@@ -1,6 +1,5 @@
 import { connect } from 'muster';
 
-const client = await connect();
+await using client = await connect();
 const task = await client.submit('resize', { image: 'cat.png', width: 200 }, { priority: 'high' });
 console.log(await client.result(task));
-await client.close();

@@ -6,11 +6,7 @@ const resize = capability('resize', {
   output: z.object({ file: z.string() }),
   timeoutMs: 60_000,
 });
+const resizing = resize.handle(({ image, width }) => ({ file: image.replace('.png', `-${width}.png`) }));
 
-const worker = agent(
-  'resizer',
-  resize.handle(({ image, width }) => ({ file: image.replace('.png', `-${width}.png`) })),
-  { concurrency: 4 },
-);
-await worker.start();
+await agent('resizer', resizing, { concurrency: 4 }).start();
 console.log('resizer is ready');

@@ -7,6 +7,7 @@ import { FIRST_STATES, TRANSITIONS } from '../support/task-states.js';
 const docs = resolve(__dirname, '../../docs');
 const read = (page: string): string => readFileSync(join(docs, page), 'utf8');
 const captures = (text: string, pattern: RegExp): string[] => [...text.matchAll(pattern)].map(([, found]) => found!);
+const wordsOf = (pages: string[]): number => pages.flatMap((page) => captures(read(page), /(\S+)/g)).length;
 
 describe('docs/start/concepts.md', () => {
   const page = read('start/concepts.md');
@@ -52,13 +53,28 @@ describe('the reading path', () => {
       const [link = ''] = captures(read(page), /^Next: \[[^\]]+\]\(([^)]+)\)/gm);
       return posix.join(posix.dirname(page), link);
     });
-    expect(path).toHaveLength(12);
+    expect(path).toHaveLength(13);
     expect(next).toEqual(path.slice(1));
   });
 
   it('has at most 15,000 words', () => {
-    expect(path.flatMap((page) => captures(read(page), /(\S+)/g)).length).toBeLessThanOrEqual(15_000);
+    expect(wordsOf(path)).toBeLessThanOrEqual(15_000);
   });
+});
+
+it('the core pages have under 35,000 words', () => {
+  const sections = captures(read('README.md'), /^## Core\b(.*?)(?=^## )/gms);
+  const pages = sections.flatMap((section) => captures(section, /^- \[[^\]]+\]\(([^)]+)\)/gm));
+  expect(pages).toContain('guides/runs.md');
+  expect(wordsOf(pages)).toBeLessThan(35_000);
+});
+
+it('every guide opens with an example of at most 15 lines', () => {
+  const opensWell = (page: string): boolean => {
+    const [first] = captures(read(`guides/${page}`), /^```\w+\n(.*?)\n```$/gms);
+    return first !== undefined && first.split('\n').length <= 15;
+  };
+  expect(readdirSync(join(docs, 'guides')).filter((page) => !opensWell(page))).toEqual([]);
 });
 
 it('the pages, the Python package and the images name the version of package.json', () => {

@@ -4,9 +4,17 @@ import { agent as define } from 'muster';
 
 export * from 'muster';
 
+/** The agents with their own connections, which the example's client does not stop when it closes. */
+export const started = [];
+
 export function agent(id, ...rest) {
   const definition = define(id, ...rest);
   const settings = JSON.parse(process.env.EXAMPLE_LOGINS ?? '{}')[id];
   if (settings === undefined) return definition;
-  return { ...definition, start: () => definition.start({ settings }) };
+  async function start() {
+    const running = await definition.start({ settings });
+    started.push(running);
+    return running;
+  }
+  return { ...definition, start };
 }

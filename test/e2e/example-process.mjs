@@ -1,6 +1,7 @@
 // Runs examples sequentially in one process, since loading Muster takes more CPU time than most of them. Exits when the
 // event loop is empty.
 import { register } from 'node:module';
+import { started } from './example-logins.mjs';
 
 register('./example-resolver.mjs', import.meta.url);
 
@@ -17,5 +18,6 @@ process.on('message', async ({ file, environment }) => {
   out = '';
   // The query makes Node run a file again that it has run before.
   await import(`${file}?${Object.keys(environment).length}`);
+  await Promise.all(started.splice(0).map((running) => running.stop()));
   process.send(out);
 });

@@ -68,14 +68,6 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
     ['notifications', []],
     ['events', []],
     [
-      'required-tags',
-      [
-        ['paris', 'transcribe'],
-        ['oslo', 'transcribe'],
-        ['ohio', 'transcribe'],
-      ],
-    ],
-    [
       'untrusted',
       [
         ['ann', 'browse'],
@@ -90,7 +82,7 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
         ['releaser', 'plan-and-run'],
       ],
     ],
-    ['webhooks', [['herald', 'announce']]],
+    ['webhooks', []],
     ['existing-queues', []],
     ['breakers', [['cashier', 'charge']]],
     ['models', [['critic', 'rate']]],
@@ -107,17 +99,15 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
     [
       'agent-registry',
       [
-        ['ann', 'review'],
-        ['bob', 'deploy'],
-        ['cid', 'deploy'],
+        ['paris', 'transcribe'],
+        ['oslo', 'transcribe'],
       ],
     ],
     [
-      'inter-agent-events',
+      'requests',
       [
         ['careful', 'estimate'],
         ['hopeful', 'estimate'],
-        ['planner', 'plan'],
       ],
     ],
     [
@@ -134,13 +124,6 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
       [
         ['worker', 'research'],
         ['worker', 'summarize'],
-      ],
-    ],
-    [
-      'labels',
-      [
-        ['ann', 'research'],
-        ['ann', 'summarize'],
       ],
     ],
     [
@@ -190,7 +173,6 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
       'workflows',
       [
         ['ops', 'ship'],
-        ['ops', 'review'],
         ['ops', 'test'],
       ],
     ],
@@ -206,7 +188,6 @@ const EXAMPLES: readonly (readonly [page: string, owns: readonly (readonly [agen
     [
       'runs',
       [
-        ['ann', 'bundle'],
         ['ann', 'check'],
         ['ann', 'report'],
       ],
@@ -253,18 +234,14 @@ const PAGES: Record<string, string> = {
   cost: 'guides/budgets',
   'existing-queues': 'integrations/rabbitmq',
   handoffs: 'guides/collaboration',
-  labels: 'guides/task-trees',
   langgraph: 'integrations/langgraph',
   logs: 'guides/task-trees',
   'mcp-client': 'integrations/mcp',
-  'inter-agent-events': 'guides/requests',
   outcomes: 'guides/rehearsal',
   'provider-errors': 'guides/models',
-  'required-tags': 'guides/agent-registry',
   sessions: 'guides/collaboration',
   threads: 'guides/collaboration',
   votes: 'guides/collaboration',
-  waiting: 'guides/workflows',
 };
 
 /** These make calls that docs/operations/security.md reserves for operators, need a grant, or start a manager. */
@@ -272,7 +249,6 @@ const CLIENT_LOGINS: Record<string, string> = {
   autonomy: 'operator',
   events: 'manager',
   'existing-queues': 'operator',
-  locks: 'operator',
   notifications: 'manager',
   tenants: 'operator',
   webhooks: 'operator',

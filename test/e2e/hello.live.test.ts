@@ -1,5 +1,5 @@
-// The README's hello world runs without services, and unchanged on RabbitMQ and Redis. Also covers the worker and
-// client at the start of the SDK reference.
+// The program of docs/start/first-task.md runs without services, and unchanged on RabbitMQ and Redis. Also covers the
+// worker and client of the guides.
 // As an administrator: one test runs without a manager, and only such a login may stand in.
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -30,11 +30,6 @@ function hello(
   });
 }
 
-it('has at most 12 lines, and matches the README', () => {
-  expect(source.trimEnd().split('\n').length).toBeLessThanOrEqual(12);
-  expect(readFileSync(path.join(root, 'README.md'), 'utf8')).toContain(`\`\`\`js\n${source}\`\`\``);
-});
-
 it('runs with no services at all', async () => {
   const { code, out, err } = await hello({});
   expect([code, out]).toEqual([0, 'Hello, world!\n']);
@@ -43,12 +38,11 @@ it('runs with no services at all', async () => {
   expect(err).toContain("Next: run 'npx muster up'");
 });
 
-it('completes a delayed task without a manager, on servers and alone, and exits without stopping its agent', async () => {
+it('completes a delayed task without a manager, on servers and alone', async () => {
   const delayed = source
     .replace("'muster'", JSON.stringify(path.join(root, 'dist/index.js')))
     .replace("'zod'", JSON.stringify(require.resolve('zod')))
-    .replace("{ name: 'world' }", '$&, { delayMs: 1500 }')
-    .replace('await greeter.stop();', '');
+    .replace("{ name: 'world' }", '$&, { delayMs: 1500 }');
   const args = ['--input-type=module', '-e', delayed];
   const w = await world();
   try {

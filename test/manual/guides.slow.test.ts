@@ -71,6 +71,15 @@ it("a workflow's fallback", async () => {
   expect(await run('pay')).toBe('debited');
 });
 
+it('a trip without a flight cancels its hotel', async () => {
+  const cancelHotel = jest.fn();
+  const given = { bookHotel: () => 'room 7', bookFlight: () => Promise.reject(final('sold out')), cancelHotel };
+  await offer((await follow(example('guides/workflows', "workflow('trip'"), 'trip', given)).trip);
+  await outcome(await start('trip'));
+  await world.advance(5000);
+  expect(cancelHotel.mock.calls).toEqual([['room 7']]);
+});
+
 it('the handlers of the guides to retries and handlers', async () => {
   const mails: string[] = [];
   let [isLocked, isDown] = [true, true];
@@ -89,22 +98,17 @@ it('the handlers of the guides to retries and handlers', async () => {
       mails.push(reader);
     },
   };
-  const handlers = await follow(
-    example('guides/retries', "capability('sync')", "capability('remind')"),
-    'sync, remind',
-    given,
-  );
+  const { sync } = await follow(example('guides/retries', "capability('sync')"), 'sync', given);
   const { newsletter } = await follow(example('guides/handlers', "capability('newsletter')"), 'newsletter', given);
-  await offer(newsletter, ...Object.values<Untyped>(handlers));
+  await offer(newsletter, sync);
 
   expect(await outcome(await start('sync'))).toMatchObject({ status: 'dead', attempt: 1 });
   expect(await outcome(await start('sync', { account: 7 }))).toMatchObject({ output: 'copied', attempt: 2 });
   await run('newsletter', { readers: ['ann', 'bob'] });
-  await run('remind', { reader: 'cy' });
-  expect(mails).toEqual(['ann', 'bob', 'cy']);
+  expect(mails).toEqual(['ann', 'bob']);
 });
 
-it('the results of dependencies, in a published run and in the test of one handler', async () => {
+it('the results of dependencies, in a published DAG and in the test of one handler', async () => {
   const { scan, upgrade } = await follow(example('guides/runs', "context.dependency('scan'"), 'scan, upgrade');
   const tried = example('guides/testing', 'world.try(upgrade');
   expect(await evaluate(tried, { given: { world, upgrade }, returns: 'result' })).toBe('upgraded zod');
@@ -113,9 +117,11 @@ it('the results of dependencies, in a published run and in the test of one handl
     scan.handle(() => ({ outdated: ['pino'] })),
     upgrade,
   );
-  await follow(example('guides/runs', 'waitForConfirms'), '', { channel: world.channel() });
+  const { console, lines } = aConsole();
+  await follow(example('guides/runs', 'waitForConfirms'), '', { channel: world.channel(), console, user: 'nightly' });
   await world.advance(60_000);
   expect(await result('mon-shop.upgrade')).toBe('upgraded pino');
+  expect(lines).toEqual([['completed']]);
 });
 
 it('the replay of dead letters', async () => {
@@ -166,6 +172,35 @@ it('a refund is paid only after its approval', async () => {
   expect(await result(id)).toBe('refunded');
   expect(await run('refund', { usd: 70 })).toBe('kept');
   expect(paid).toEqual([25]);
+});
+
+it('a handler upgrades only after its approval', async () => {
+  await offer((await follow(example('guides/approvals', "capability('upgrade')"), 'upgrade')).upgrade);
+  const [approved, refused] = [await start('upgrade', { repo: 'shop' }), await start('upgrade', { repo: 'blog' })];
+  await (await world.approval(approved)).approve();
+  await (await world.approval(refused)).refuse();
+  expect(await result(approved)).toBe('upgraded');
+  expect(await outcome(refused)).toMatchObject({ reason: 'skipped' });
+});
+
+it('a trigger starts a task for the events that match', async () => {
+  await follow(example('guides/webhooks', 'build.finished'));
+  await world.advance(5000);
+  for (const ok of [false, true]) await world.client.publish('build.finished', { id: 12, ok });
+  await world.advance(5000);
+  expect(await world.client.tasks({ capability: 'announce' })).toMatchObject([
+    { parameters: { text: 'build 12 passed' } },
+  ]);
+});
+
+it("a large model replaces a small one's invalid answer", async () => {
+  const { generateText, Output } = require('ai');
+  const small = scriptedModel(['Quite good.'], { modelId: 'small' });
+  const large = scriptedModel(['{"stars":4}'], { modelId: 'large' });
+  const given = { generateText, Output, durable: require('muster/ai').durable, z: require('zod').z, small, large };
+  await offer((await follow(example('guides/models', "workflow('rate'"), 'rate', given)).rate);
+  expect(await run('rate', { review: 'Bright.' })).toEqual({ stars: 4 });
+  expect(small.requests).toHaveLength(1);
 });
 
 it('a handler learns that its attempt is the last', async () => {
@@ -355,7 +390,7 @@ it('a subtask stays replayable if its error is the cause', async () => {
   const code = example('guides/dead-letters', 'The order is not paid');
   let isDown = true;
   await offer(
-    capability('order').handle((order, context) => evaluate(code, { given: { context, order } })),
+    workflow('order', (order, flow) => evaluate(code, { given: { flow, order } })),
     capability('card').handle(() => (isDown ? Promise.reject(final('down')) : 'paid')),
   );
   expect(await outcome(await start('order'))).toMatchObject({
@@ -387,15 +422,14 @@ it('the test of the guide to testing passes on the workflow of the template', as
   const tickets = await evaluate(read('templates/worker/src/tickets.ts'), {
     returns: '{ answerTicket, ticketWorkflow }',
   });
-  const tests: ((context: object) => Promise<void>)[] = [];
+  const tests: (() => Promise<void>)[] = [];
   const modules: Record<string, unknown> = {
     '../src/tickets.ts': tickets,
     'node:test': { test: (_: string, run: (typeof tests)[number]) => tests.push(run) },
   };
   await evaluate(example('guides/testing', 'node:test'), { load: (name) => modules[name] ?? require(name) });
   expect(tests).toHaveLength(1);
-  const cleanups: (() => Promise<void>)[] = [];
-  await tests[0]!({ after: (cleanup: () => Promise<void>) => cleanups.push(cleanup) }).finally(() => cleanups[0]!());
+  await tests[0]!();
 });
 
 it("an adapter's test replays its workflow", async () => {

@@ -38,7 +38,7 @@ const RELEASES_EXAMPLE = 'Example: three incompatible releases';
 
 /** The first that fits counts. */
 export const FOLLOWERS: readonly Follower[] = [
-  follows('e2e/readme.full.test.ts', 'README', ({ section }) => section.startsWith('Publish a task')),
+  follows('e2e/readme.full.test.ts', 'README', ({ section }) => /^(Publish a DAG|Write a workflow)/.test(section)),
   follows('e2e/tutorial.full.test.ts', 'start/tutorial'),
   follows('e2e/production.full.test.ts', 'start/production'),
   follows('e2e/production.full.test.ts', 'guides/changes'),
@@ -53,7 +53,6 @@ export const FOLLOWERS: readonly Follower[] = [
     ),
   ),
   runsBlock('e2e/application.live.test.ts', 'guides/models', '// models.ts', 'models.ts'),
-  runsBlock('e2e/hello.live.test.ts', 'README', "agent('greeter'"),
   runsBlock('sim/docs.slow.test.ts', 'guides/testing', 'await simulate('),
   runsBlock('interfaces/mcp/exposed.full.test.ts', 'integrations/mcp', '"words":3'),
   runsBlock('python/package.full.test.ts', 'integrations/python', 'Checked api.py'),
@@ -219,12 +218,9 @@ export const EXEMPTIONS: readonly Exemption[] = [
     blocks: [['start/concepts', 'stateDiagram']],
   },
   {
-    reason: 'They are diagrams, which the build of the site parses.',
+    reason: 'It is a diagram, which the build of the site parses.',
     instead: 'e2e/site.full.test.ts',
-    blocks: [
-      ['start/concepts', 'flowchart'],
-      ['guides/runs', 'flowchart'],
-    ],
+    blocks: [['start/concepts', 'flowchart']],
   },
   {
     reason: 'They are illustrations or syntax, and not code or literal output.',

@@ -103,7 +103,7 @@ describeWithPostgres('the pages on Python', () => {
 });
 
 itUnless(missing('pika'))(
-  'the guide to publishing gets a result over HTTP and as a reply, reaches one agent, and publishes a run',
+  'the guide to publishing gets a result over HTTP and as a reply, reaches one agent, and publishes a DAG',
   async () => {
     const foreign = await Foreign.open();
     const { client, prefix, amqpUrl, settings } = foreign;
@@ -114,17 +114,17 @@ itUnless(missing('pika'))(
         'resizer',
         capability('resize').handle((input) => `${(input as Untyped).width} wide`),
       );
-      const program = join(aFolder(), 'publish_task.py');
-      writeFileSync(program, example('guides/publishing', 'confirm_delivery'));
-      const [publish, show] = example('guides/publishing', 'python3 publish_task.py').split('\n');
-      const replace = { URL: amqpUrl, 'python3 publish_task.py': `${PYTHON} ${program}` };
-      const ID = (await shell(`${publish}\necho $ID`, { environment: settings, replace })).out.trim();
+      const program = join(aFolder(), 'publish.py');
+      writeFileSync(program, example('guides/publishing', 'confirm_delivery').replace('"muster.', `"${prefix}.`));
+      const [publish, show] = example('guides/publishing', 'python3 publish.py').split('\n');
+      const replace = { URL: amqpUrl, 'python3 publish.py': `${PYTHON} ${program}` };
+      await shell(publish!, { environment: settings, replace });
       await eventually(
-        () => client.task(ID),
+        () => client.task('resize-cat'),
         (task) => task?.status === 'completed',
       );
       const { out } = await shell(`${show}\n${example('guides/publishing', 'curl ')}`, {
-        environment: { ...settings, ID },
+        environment: settings,
         replace: { 'http://127.0.0.1:8009': http.api.url },
       });
       expect(out).toMatch(/200 wide.*"output":"200 wide"/s);

@@ -1,4 +1,4 @@
-// A plain handler that waits (docs/guides/workflows.md).
+// A plain handler that waits (docs/guides/waiting.md).
 import { capability } from 'muster';
 import { callBank, callModelWithin, RETRY, runLoop, type Ticket } from './desk.js';
 import { offering, type Way } from './way.js';
