@@ -228,7 +228,7 @@ export const EXEMPTIONS: readonly Exemption[] = [
       ['README', 'publisher ──>'],
       ['guides/priority', 'Queued for 1.0 s'],
       ['operations/servers', 'PRIMARY_NAME'],
-      ['operations/tracing', 'the run is stored'],
+      ['operations/tracing', 'the DAG is stored'],
     ],
   },
 ];
