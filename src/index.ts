@@ -33,6 +33,7 @@ export type {
   TransactionOf,
 } from './base/postgres/application.js';
 export type { Priority, PriorityInput } from './base/priority.js';
+export type { Duration, PointInTime } from './base/time/temporal.js';
 export { validate } from './base/validation/validate.js';
 export type { Artifacts } from './core/data/artifacts/client.js';
 export type { Artifact, ArtifactOptions } from './core/data/artifacts/contract.js';

@@ -1,8 +1,10 @@
 // Types for waiting on a task, run or vote.
 
+import type { Duration } from './time/temporal.js';
+
 export interface WaitOptions {
   /** Rejects with WAIT_TIMEOUT after this time, with a message that describes the task's state. Default: no limit. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: Duration;
   /** When it aborts, the wait rejects with the signal's reason. */
   readonly signal?: AbortSignal;
 }

@@ -1,6 +1,7 @@
 // Reads tasks for a client. A caller that reads the result of untrusted work becomes untrusted too.
 import { listTenant } from '../../base/paging.js';
 import { readList } from '../../base/read-list.js';
+import { plainTimes } from '../../base/time/temporal.js';
 import { checkFilter, checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import { findOrSurvivor } from '../../core/queue/task/merged.js';
@@ -90,6 +91,6 @@ export async function findHistory(
 function queryOfFilter(filter: HistoryFilter): object {
   checkOptions('history', filter, { labels: true, since: true, tenant: true, limit: true });
   checkFilter('history', filter);
-  const { labels = {}, since, ...rest } = filter;
+  const { labels = {}, since, ...rest } = plainTimes(filter);
   return { label: Object.entries(labels).map((label) => label.join('=')), since: since?.toISOString(), ...rest };
 }

@@ -3,6 +3,7 @@ import { exchangeName } from '../../base/bus/topology.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { toPriority } from '../../base/priority.js';
 import { currentExtras, currentTraceparent } from '../../base/telemetry/tracing.js';
+import { plainTimes } from '../../base/time/temporal.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { candidatesFor, gatheredFor, withMembers } from '../../core/messaging/requests/candidates.js';
 import type { ResponseEvent } from '../../core/messaging/requests/contract.js';
@@ -108,7 +109,7 @@ function requestOptions(
       'The request',
       `it is nested ${asked} requests deep, and the limit is ${maxHops} (MUSTER_MAX_HOPS): agents may be calling each other in a cycle`,
     );
-  const { timeoutMs, priority = scope.origin?.priority, correlationId, signal, wait, retry } = options;
+  const { timeoutMs, priority = scope.origin?.priority, correlationId, signal, wait, retry } = plainTimes(options);
   return {
     timeoutMs,
     priority,

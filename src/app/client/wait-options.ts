@@ -4,6 +4,7 @@ import { onAbort } from '../../base/async/on-abort.js';
 import { unlessLate } from '../../base/async/within.js';
 import type { Calls } from '../../base/calls.js';
 import { InvalidInput } from '../../base/errors/errors.js';
+import { type PlainTimes, plainTimes } from '../../base/time/temporal.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import type { WaitOptions } from '../../base/waiting.js';
 import { WaitTimeout } from '../../core/queue/task/errors.js';
@@ -44,16 +45,16 @@ export async function waitWith<T>(
 
 const TIMED_OUT = Symbol('the time limit is over');
 
-function read(options: WaitOptions | AbortSignal | undefined): WaitOptions {
+function read(options: WaitOptions | AbortSignal | undefined): PlainTimes<WaitOptions> {
   if (options === undefined) return {};
   if (typeof options === 'object' && options !== null && 'aborted' in options) return { signal: options };
   checkOptions('result and outcome', options, WAIT_OPTIONS);
-  const { timeoutMs, signal } = options;
+  const { timeoutMs, signal } = plainTimes(options);
   if (timeoutMs !== undefined && !(typeof timeoutMs === 'number' && timeoutMs >= 0))
     throw InvalidInput('The wait option', 'timeoutMs must be a number of milliseconds, such as 5000');
   if (signal !== undefined && !(typeof signal === 'object' && signal !== null && 'aborted' in signal))
     throw InvalidInput('The wait option', 'signal must be an AbortSignal, such as AbortSignal.timeout(5000)');
-  return options;
+  return { timeoutMs, signal };
 }
 
 const STATE_TIMEOUT_MS = 1000;

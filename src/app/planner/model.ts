@@ -2,6 +2,7 @@
 
 import { inBackground } from '../../base/async/service.js';
 import { NotSupported } from '../../base/errors/errors.js';
+import { plainTime } from '../../base/time/temporal.js';
 import type { Flow } from '../../core/workflows/flow/flow.js';
 import type { Models } from '../../integrations/ai/call.js';
 import { configuredModel, configuredPrices } from '../../integrations/ai/configured.js';
@@ -30,7 +31,9 @@ export type Ask = (name: string, prompt: Prompt) => Promise<Reply>;
 /** Throws NOT_SUPPORTED if there is no model. */
 export function askerOf(flow: Flow, { model, modelOptions, maxOutputTokens }: ModelChoice): Ask {
   const { config } = flow.context.client.instance;
-  const chosen = model ?? configuredModel(config, modelOptions?.timeoutMs ?? config.MUSTER_PLANNER_TIMEOUT_MS);
+  const chosen =
+    model ??
+    configuredModel(config, plainTime(modelOptions?.timeoutMs, 'timeoutMs') ?? config.MUSTER_PLANNER_TIMEOUT_MS);
   const prices = { ...(model === undefined && configuredPrices(config)), ...modelOptions?.prices };
   if (chosen === undefined)
     throw NotSupported(

@@ -12,6 +12,7 @@ import {
   trace,
 } from '@opentelemetry/api';
 import type { IdGenerator, Sampler, TracerProviderOptions } from '@opentelemetry/sdk-trace';
+import { VERSION } from '../../base/process/version.js';
 import { assignSpanId, type SharedTracer, type SpanStarter } from '../../base/telemetry/tracing.js';
 
 /** The caller loads it, because it is not needed if the host already exports everything. */
@@ -19,8 +20,6 @@ type Sdk = typeof import('@opentelemetry/sdk-trace');
 export type ProviderConfig = Required<
   Pick<TracerProviderOptions, 'resource' | 'sampler' | 'spanLimits' | 'spanProcessors'>
 >;
-
-const { version } = require('../../../package.json') as { version: string };
 
 /**
  * The tracestate of a trace that the host has declined, and the collector records. A traceparent has only one flag, and
@@ -78,7 +77,7 @@ function privateTracer(sdk: Sdk, config: ProviderConfig) {
       return { decision, traceState: decision === sdk.SamplingDecision.NOT_RECORD ? undefined : next.traceState };
     },
   };
-  const tracer = new sdk.TracerProvider({ ...config, idGenerator, sampler }).getTracer('muster', version);
+  const tracer = new sdk.TracerProvider({ ...config, idGenerator, sampler }).getTracer('muster', VERSION);
   return (name: string, options: SpanOptions, context: Context, chosen: Partial<SpanContext>): Span => {
     next = chosen;
     return tracer.startSpan(name, options, context);

@@ -1,6 +1,8 @@
 // The errors with which a handler or a step steers its own retries. retry-advice.ts reads them by their properties, so
 // any other error may carry the same ones.
 
+import { type Duration, plainTime, plainTimes } from '../time/temporal.js';
+
 export interface RetryErrorOptions {
   /** The identifier that `retry_on` and `never_retry` match. Default: the name of the class. */
   readonly code?: string;
@@ -10,7 +12,7 @@ export interface RetryErrorOptions {
 
 export interface RateLimitedOptions extends RetryErrorOptions {
   /** The minimum wait before the next attempt. */
-  readonly retryAfterMs?: number;
+  readonly retryAfterMs?: Duration;
   /** The key of a limit to pause for the whole fleet. Default: `pause_limit` of the retry policy. */
   readonly pauseLimit?: string;
 }
@@ -43,9 +45,9 @@ export class RetryAfterError extends RetryError {
   /** The wait before the next attempt. */
   readonly retryAfterMs: number;
 
-  constructor(message: string, retryAfterMs: number, options: RetryErrorOptions = {}) {
+  constructor(message: string, retryAfterMs: Duration, options: RetryErrorOptions = {}) {
     super('RetryAfterError', message, options);
-    this.retryAfterMs = retryAfterMs;
+    this.retryAfterMs = plainTime(retryAfterMs, 'retryAfterMs');
   }
 }
 
@@ -62,7 +64,7 @@ export class RateLimitedError extends RetryError {
 
   constructor(message: string, options: RateLimitedOptions = {}) {
     super('RateLimitedError', message, options);
-    this.retryAfterMs = options.retryAfterMs;
+    this.retryAfterMs = plainTimes(options).retryAfterMs;
     this.pauseLimit = options.pauseLimit;
   }
 }

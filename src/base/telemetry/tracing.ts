@@ -13,6 +13,7 @@ import type {
   TracerProvider,
 } from '@opentelemetry/api';
 import { type ErrorRecord, errorRecord } from '../errors/record.js';
+import { VERSION } from '../process/version.js';
 import type { Random } from '../time/clock.js';
 import { withinSample } from './host-sample.js';
 import { redactError } from './redact.js';
@@ -90,8 +91,7 @@ export function activeTracer(): SpanStarter | undefined {
   const actual = proxied ? provider.getDelegate() : provider;
   if (actual !== knownProvider) {
     knownProvider = actual;
-    const { version } = require('../../../package.json') as { version: string };
-    knownTracer = proxied ? provider.getDelegateTracer('muster', version) : provider.getTracer('muster', version);
+    knownTracer = proxied ? provider.getDelegateTracer('muster', VERSION) : provider.getTracer('muster', VERSION);
     if (knownTracer !== undefined && hostSample !== undefined) knownTracer = withinSample(api, knownTracer, hostSample);
   }
   return knownTracer;

@@ -2,6 +2,7 @@
 
 import type { z } from 'zod';
 import type { RetryPolicy } from '../../base/async/retry.js';
+import { type Duration, plainTimes, type WithDurations } from '../../base/time/temporal.js';
 import type { BreakerLimits } from '../policies/breakers/contract.js';
 import type { NamedLimit } from '../policies/limits/uses.js';
 import type { Exposure } from '../ports/exposure/contract.js';
@@ -21,19 +22,19 @@ export interface CapabilityOptions<In extends z.ZodType, Out extends z.ZodType, 
   /** Keywords for search. */
   readonly tags?: readonly string[];
   /** The timeout of one attempt, unless the task overrides it. Default: no limit. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: Duration;
   /**
    * How long a task may wait for its first attempt, unless it has its own `expirationMs`. It applies once an agent has
    * offered the capability (docs/guides/scheduling.md). Default: no limit.
    */
-  readonly expirationMs?: number;
+  readonly expirationMs?: Duration;
   /** How failed attempts are retried. A task's own policy overrides it, field by field (docs/guides/retries.md). */
   readonly retry?: RetryPolicy;
   /**
    * Overrides the circuit breaker settings for this capability. `ignore` lists error codes that do not count as
    * failures. false disables the breaker (docs/guides/breakers.md).
    */
-  readonly breaker?: false | BreakerLimits;
+  readonly breaker?: false | WithDurations<BreakerLimits>;
   /**
    * The protocols over which callers outside the fleet may start the capability, such as ['a2a', 'mcp']. With
    * `{ protocols, budget }`, each of their tasks gets that budget. Default: none.
@@ -61,10 +62,26 @@ export interface CapabilityOptions<In extends z.ZodType, Out extends z.ZodType, 
   readonly routeBy?: string;
 }
 
+/** The options of a defined capability, whose durations are in ms. */
+export interface DefinedOptions<In extends z.ZodType, Out extends z.ZodType, Chunk extends z.ZodType = z.ZodType>
+  extends CapabilityOptions<In, Out, Chunk> {
+  /** The timeout of one attempt. */
+  readonly timeoutMs?: number;
+  /** How long a task may wait for its first attempt. */
+  readonly expirationMs?: number;
+  /** The circuit breaker settings. */
+  readonly breaker?: false | BreakerLimits;
+}
+
+export function definedOptions(given: CapabilityOptions<z.ZodType, z.ZodType>): DefinedOptions<z.ZodType, z.ZodType> {
+  const { breaker, ...options } = plainTimes(given);
+  return breaker === undefined ? options : { ...options, breaker: breaker && plainTimes(breaker) };
+}
+
 /** `In` is the caller's input type, and `Out` the caller's result type. An agent adds the handler. */
 export interface CapabilityContract<In, Out, Handled = In, Returned = Out, Chunk = unknown> {
   /** The name under which tasks are submitted. */
   readonly name: string;
   /** The options that it was defined with. */
-  readonly options: CapabilityOptions<z.ZodType<Handled, In>, z.ZodType<Out, Returned>, z.ZodType<Chunk>>;
+  readonly options: DefinedOptions<z.ZodType<Handled, In>, z.ZodType<Out, Returned>, z.ZodType<Chunk>>;
 }

@@ -10,6 +10,7 @@ import { digestOf } from '../../base/json/digest.js';
 import { joinTaskId, splitTaskId } from '../../base/names.js';
 import type { PriorityInput } from '../../base/priority.js';
 import { isTracing } from '../../base/telemetry/tracing.js';
+import type { Duration, PointInTime } from '../../base/time/temporal.js';
 import { refusePromise } from '../../base/validation/promises.js';
 import { validate } from '../../base/validation/validate.js';
 import type { CoreInstance } from '../instance.js';
@@ -43,9 +44,9 @@ export interface DebounceOptions {
   /** Any string. Keys are scoped to the capability. */
   readonly key: string;
   /** The task becomes ready this long after the latest submission. */
-  readonly debounceMs: number;
+  readonly debounceMs: Duration;
   /** The maximum delay after the first submission. Default: no maximum. */
-  readonly maxWaitMs?: number;
+  readonly maxWaitMs?: Duration;
 }
 
 export interface SubmitOptions {
@@ -63,26 +64,26 @@ export interface SubmitOptions {
   /** The task's name within its run. Ignored without `after`, because the task then belongs to no run. */
   readonly key?: string;
   /** The time limit for one attempt. Default: the capability's timeout, or none. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: Duration;
   /** If the task has not finished by this time, it becomes dead with the reason 'deadline', even if it is running. */
-  readonly deadlineAt?: Date;
+  readonly deadlineAt?: PointInTime;
   /**
    * Instead of `deadlineAt`: the time from the first submission to the deadline, including any delay. It is measured on
    * the clock of Redis, and is safe to repeat with an `idempotencyKey`.
    */
-  readonly deadlineMs?: number;
+  readonly deadlineMs?: Duration;
   /**
    * If the task has not started within this time, it never does, and becomes dead with the error EXPIRED. The time counts
    * from the end of its dependencies and its delay. Default: the capability's expiration, or none.
    */
-  readonly expirationMs?: number;
+  readonly expirationMs?: Duration;
   /** The earliest time at which the task may start. */
-  readonly notBefore?: Date;
+  readonly notBefore?: PointInTime;
   /**
    * Instead of `notBefore`: the time from the first submission to the earliest start. It is measured on the clock of
    * Redis, and is safe to repeat with an `idempotencyKey`.
    */
-  readonly delayMs?: number;
+  readonly delayMs?: Duration;
   /** Whether the task waits for a person to approve it, with `client.approve` or `muster task approve`. */
   readonly requiresApproval?: boolean;
   /**

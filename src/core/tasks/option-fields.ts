@@ -3,6 +3,7 @@
 
 import { InvalidInput } from '../../base/errors/call-errors.js';
 import { isRecord } from '../../base/is-record.js';
+import { plainTimes } from '../../base/time/temporal.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import type { DebounceOptions, RunOptions, RunTask, SubmitOptions } from './client.js';
 import type { RunSpec } from './contract.js';
@@ -47,8 +48,9 @@ const SDK_ALTERNATIVES = {
 };
 
 /** The fields for `singleTaskSpec`, whose values are not yet validated. Throws INVALID_INPUT for unknown options. */
-export function toFields(capability: string, input: unknown, options: SubmitOptions): Record<string, unknown> {
-  checkOptions('submit', options, SUBMIT_OPTIONS, SDK_ALTERNATIVES);
+export function toFields(capability: string, input: unknown, given: SubmitOptions): Record<string, unknown> {
+  checkOptions('submit', given, SUBMIT_OPTIONS, SDK_ALTERNATIVES);
+  const options = plainTimes(given);
   if (options.unique !== undefined && options.after !== undefined && options.after.length > 0) {
     throw InvalidInput('The task', "tasks of a run cannot be 'unique': use 'key' instead");
   }
@@ -128,7 +130,7 @@ export function runFields(run: RunOptions): RunSpec {
 /** Renames the debounce options to their wire fields. The schema rejects anything else that is invalid. */
 export function uniquenessOf(unique: SubmitOptions['unique']): unknown {
   if (typeof unique !== 'object' || unique === null) return unique;
-  const { debounceMs, maxWaitMs, ...rest } = unique as Partial<DebounceOptions>;
+  const { debounceMs, maxWaitMs, ...rest } = plainTimes(unique as Partial<DebounceOptions>);
   return {
     ...rest,
     ...(debounceMs !== undefined && { debounce_ms: debounceMs }),

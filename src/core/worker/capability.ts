@@ -20,7 +20,12 @@ import { exposure, exposureOption } from '../ports/exposure/contract.js';
 import { untrustedOption } from '../queue/task/untrusted/contract.js';
 import { type CapabilityRecord, routeBy } from '../registry/contract.js';
 import { checkLabelFields } from '../registry/label-fields.js';
-import type { CapabilityContract, CapabilityOptions } from '../tasks/capability-contract.js';
+import {
+  type CapabilityContract,
+  type CapabilityOptions,
+  type DefinedOptions,
+  definedOptions,
+} from '../tasks/capability-contract.js';
 import { expirationMs, labelFields, limitKeys } from '../tasks/contract.js';
 import type { RunningFlow } from '../workflows/flow/running-flow.js';
 import type { Attempt } from './attempt/attempt.js';
@@ -93,25 +98,26 @@ export function capability<
 ): Capability<z.input<In>, z.output<Out>, z.output<In>, z.input<Out>, z.output<Chunk>> {
   validate(nameSchema, name, `The capability name`);
   checkOptions('capability', options, CAPABILITY_OPTIONS);
+  const defined = definedOptions(options);
   requireZod(options.input, `The input schema of '${name}'`);
   requireZod(options.output, `The output schema of '${name}'`);
   requireZod(options.chunk, `The chunk schema of '${name}'`);
   if (options.retry !== undefined) validate(retryPolicy, options.retry, `The retry policy of '${name}'`);
   if (options.breaker !== undefined && options.breaker !== false)
-    validate(capabilityBreaker, options.breaker, `The breaker of '${name}'`);
+    validate(capabilityBreaker, defined.breaker, `The breaker of '${name}'`);
   validate(untrustedOption.optional(), options.untrusted, `The option 'untrusted' of '${name}'`);
   validate(limitKeys.optional(), options.limits, `The limits of '${name}'`);
-  validate(expirationMs.optional(), options.expirationMs, `The option 'expirationMs' of '${name}'`);
+  validate(expirationMs.optional(), defined.expirationMs, `The option 'expirationMs' of '${name}'`);
   validate(routeBy.optional(), options.routeBy, `The option 'routeBy' of '${name}'`);
   labelFieldsOf(name, options);
   const expose = validate(exposureOption.optional(), options.expose, `The option 'expose' of '${name}'`);
   if (expose !== undefined && 'protocols' in expose) checkUnits(expose.budget ?? {});
   return {
     name,
-    options: options as never,
+    options: defined as never,
     handle(handler, surplus?: unknown) {
       refuseOptions('handle', surplus);
-      return offer(name, options, handler as Handler<unknown, unknown>);
+      return offer(name, defined, handler as Handler<unknown, unknown>);
     },
   };
 }
@@ -131,11 +137,7 @@ function readingsOf(context: Context, name: string): Readings | undefined {
   return (flow as RunningFlow | undefined)?.readings ?? (context as Attempt).openReadings();
 }
 
-function offer(
-  name: string,
-  options: CapabilityOptions<z.ZodType, z.ZodType>,
-  handler: Handler<unknown, unknown>,
-): Offer {
+function offer(name: string, options: DefinedOptions<z.ZodType, z.ZodType>, handler: Handler<unknown, unknown>): Offer {
   const { input, output } = options;
   const result = output === undefined ? undefined : publishedSchema(output, 'output');
   const withDates = dateRestorer(input, 'input');

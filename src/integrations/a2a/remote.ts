@@ -4,6 +4,7 @@ import { type ConnectOptions, configOf } from '../../app/client/connect.js';
 import { InvalidInput, NotSupported } from '../../base/errors/errors.js';
 import { name } from '../../base/names.js';
 import { secretName } from '../../base/process/secrets.js';
+import { type Duration, plainTimes } from '../../base/time/temporal.js';
 import { validate } from '../../base/validation/validate.js';
 import { capability, type Offer } from '../../core/adapter/index.js';
 import { type Amounts, amounts } from '../../core/policies/budgets/contract.js';
@@ -25,9 +26,9 @@ export interface RemoteOptions extends Omit<CapabilityOptions<z.ZodType, z.ZodTy
   /** What one remote task costs, such as { usd: 0.05 }. It is charged to the budget of the task. */
   readonly price?: Amounts;
   /** The longest time between two polls of a remote task. Default: 30 s. */
-  readonly pollMs?: number;
+  readonly pollMs?: Duration;
   /** How long polls may fail before they count as failed attempts. Default: 1 hour. */
-  readonly outageMs?: number;
+  readonly outageMs?: Duration;
   /** Settings for the first request for the card, as in connect(). Tasks use the settings of their agent. */
   readonly settings?: ConnectOptions['settings'];
 }
@@ -47,7 +48,7 @@ const ownOptions = z.object({
  * unusable, but not if the remote agent is unavailable.
  */
 export async function remote(url: string, options: RemoteOptions): Promise<readonly Offer[]> {
-  const own = validate(ownOptions, options, 'The options of remote()');
+  const own = validate(ownOptions, plainTimes(options), 'The options of remote()');
   const { as, token_env, inputModes, price, pollMs: _, outageMs: __, settings, ...rest } = options;
   if (!URL.canParse(url) || !/^https?:$/.test(new URL(url).protocol))
     throw InvalidInput('The URL of the remote agent', 'it is not an http or https URL');

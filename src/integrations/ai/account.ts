@@ -1,6 +1,7 @@
 // The budget, costs and cache to which a model call has access.
 
 import { answerCacheOf } from '../../app/integrations.js';
+import { plainTimes } from '../../base/time/temporal.js';
 import {
   type CallReservation,
   type Context,
@@ -149,7 +150,7 @@ export class Account {
     if (!cache) return undefined;
     const { client } = this.#payer.context;
     const { capability } = this.#payer.spender();
-    const { ttlMs = DEFAULT_TTL_MS, key } = cache === true ? {} : cache;
+    const { ttlMs = DEFAULT_TTL_MS, key } = cache === true ? {} : plainTimes(cache);
     const deps = { answers: answerCacheOf(client), emitter: servicesOf(client).emitter };
     return new Answers(deps, { tenant: this.tenant, capability, ttlMs, key }, client.callerContext);
   }

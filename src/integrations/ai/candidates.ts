@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { digestOf } from '../../base/json/digest.js';
 import { limitKey, name } from '../../base/names.js';
+import { type Duration, plainTime, plainTimes } from '../../base/time/temporal.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import { COMPLEXITIES, type Complexity } from './choice.js';
@@ -28,7 +29,7 @@ interface ProviderOptions {
    * How long a try waits for the response, and for each further part of a stream. Default: an hour, and ten minutes in
    * the middle of a streamed text.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: Duration;
 }
 
 export interface ModelEntry<M extends Model = Model> extends ProviderOptions {
@@ -54,7 +55,7 @@ export interface CallOptions extends ProviderOptions {
    * Answers identical calls of the same tenant from a cache. `ttlMs`: one day by default, at most 30 days. `key`: calls
    * share answers only if it is equal. A model with middleware needs one that stands for whatever the middleware adds.
    */
-  readonly cache?: boolean | { readonly ttlMs?: number; readonly key?: string };
+  readonly cache?: boolean | { readonly ttlMs?: Duration; readonly key?: string };
 }
 
 export const CALL_OPTIONS: NamesOf<CallOptions> = {
@@ -116,14 +117,14 @@ const entriesOf = (models: Models): ModelEntry[] =>
 
 /** Checks the arguments of ai.model(), and returns the models that a call may use, in order. */
 export function modelsOf(models: Models, options: CallOptions): readonly Model[] {
-  validate(callOptions, options, 'The options of ai.model');
+  validate(callOptions, { ...plainTimes(options), cache: plainTimes(options.cache) }, 'The options of ai.model');
   const entries = entriesOf(models);
   if (entries.length === 0 || entries.length > MAX_MODELS)
     throw InvalidInput('The list of models', `it has ${entries.length} entries; give 1 to ${MAX_MODELS}`);
   for (const entry of entries) {
     const names = { model: true, complexity: true, limit: true, breaker: true, timeoutMs: true } as const;
     checkOptions('a model in a list', entry, names);
-    validate(entryOptions, entry, 'The options of a model in a list');
+    validate(entryOptions, plainTimes(entry), 'The options of a model in a list');
   }
   // The SDK builds requests and reads answers in the version of the first model.
   if (new Set(entries.flatMap(({ model }) => model?.specificationVersion ?? [])).size > 1)
@@ -137,7 +138,7 @@ export const candidatesOf = (models: Models, options: CallOptions, tenant: strin
     complexity,
     limit: own.limit ?? options.limit ?? limitKeyOf(model, tenant),
     breaker: own.breaker ?? options.breaker ?? breakerNameOf(model),
-    timeoutMs: own.timeoutMs ?? options.timeoutMs,
+    timeoutMs: plainTime(own.timeoutMs ?? options.timeoutMs, 'timeoutMs'),
   }));
 
 /** Such as 'openai' for 'openai.responses'. */

@@ -2,6 +2,7 @@
 
 import { InvalidInput } from '../../base/errors/errors.js';
 import { show } from '../../base/names.js';
+import { plainTimes } from '../../base/time/temporal.js';
 import { validate } from '../../base/validation/validate.js';
 import {
   type Context,
@@ -55,7 +56,7 @@ export function codingAgent(
   name: string,
   options: CodingAgentOptions,
 ): Workflow<CodingInput, CodingResult, CodingRequest> {
-  const program = validate(allOptions, options, `The options of the coding agent ${show(name)}`);
+  const program = validate(allOptions, plainTimes(options), `The options of the coding agent ${show(name)}`);
   const others = Object.entries(options).filter(([key]) => Object.hasOwn(passedOn, key));
   const { version, previous, errors, strict, ...ofCapability }: Partial<CodingAgentOptions> =
     Object.fromEntries(others);

@@ -2,6 +2,7 @@
 import { posix } from 'node:path';
 import { z } from 'zod';
 import { name } from '../../base/names.js';
+import type { Duration } from '../../base/time/temporal.js';
 import type { Flow, WorkflowOptions } from '../../core/adapter/index.js';
 import { type Amounts, amounts } from '../../core/policies/budgets/contract.js';
 import type { CapabilityOptions } from '../../core/tasks/capability-contract.js';
@@ -55,7 +56,7 @@ export interface CodingAgentOptions
    */
   readonly approve?: readonly ToolKind[] | ((call: ToolCall) => boolean);
   /** How long the program keeps running while it waits for an approval. Then the task is suspended. Default: 5 min. */
-  readonly holdMs?: number;
+  readonly holdMs?: Duration;
   /**
    * Reserved in the budget for each turn, and charged in the units for which the program reports no usage. Without it,
    * a budget in such a unit fails the task with PRICE_UNKNOWN.
@@ -76,7 +77,7 @@ export interface CodingAgentOptions
   /** Turns that end for an approval, a budget or a shutdown do not count. Default: 10. */
   readonly maxTurns?: number;
   /** A longer turn is interrupted, and continued in another. Default: 30 min. */
-  readonly turnTimeoutMs?: number;
+  readonly turnTimeoutMs?: Duration;
   /**
    * The capabilities whose recent failures the first prompt includes, except for other repositories.
    * Default: this one.

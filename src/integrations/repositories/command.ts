@@ -1,6 +1,7 @@
 // Runs programs without a shell, with a minimal environment and bounded output. The program's
 // whole process group is killed when the task ends.
 import { type ChildProcess, spawn } from 'node:child_process';
+import { type Duration, plainTimes } from '../../base/time/temporal.js';
 import { quoted, ReferenceFailure } from './errors.js';
 import { guardGroup, unguardGroup } from './process-guard.js';
 
@@ -10,7 +11,7 @@ export interface CommandOptions {
   /** Aborting kills the process group and rejects with the signal's reason. */
   readonly signal: AbortSignal;
   /** After this time the process group is killed, and the result has `timedOut`. Default: 120 s. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: Duration;
   /** Added to the clean environment. */
   readonly env?: Readonly<Record<string, string>>;
   /** How many bytes to keep from the start of each stream. Default: 64 KiB. */
@@ -50,6 +51,7 @@ let guarded = false;
  */
 export function runCommand(program: string, args: readonly string[], options: CommandOptions): Promise<CommandResult> {
   options.signal.throwIfAborted();
+  const { timeoutMs = 120_000 } = plainTimes(options);
   killGroupsAtExit();
   const startedAt = performance.now();
   const child = spawn(program, args, {
@@ -73,7 +75,7 @@ export function runCommand(program: string, args: readonly string[], options: Co
     const timer = setTimeout(() => {
       timedOut = true;
       endGroup(child);
-    }, options.timeoutMs ?? 120_000);
+    }, timeoutMs);
     options.signal.addEventListener('abort', abort, { once: true });
     const settle = () => {
       clearTimeout(timer);

@@ -9,6 +9,7 @@ import { InvalidConfig } from '../../base/errors/errors.js';
 import { isLoopback } from '../../base/net/loopback.js';
 import { serverTls } from '../../base/net/tls.js';
 import type { Config } from '../../base/process/config.js';
+import { VERSION } from '../../base/process/version.js';
 import type { Authenticator } from '../../core/access/store.js';
 import { outsideWork } from '../../core/context/running-work.js';
 import { Connections } from './connections.js';
@@ -127,7 +128,6 @@ async function serveMetrics(client: Client, metrics: ProcessMetrics): Promise<Me
  * generated on the first request, which cuts API startup time by a seventh.
  */
 export function documentRoutes(): Route[] {
-  const { version } = require('../../../package.json') as { version: string };
   const about = { method: 'GET', tag: 'health', role: 'anyone', errors: [] } as const;
   const json = route({
     ...about,
@@ -148,7 +148,7 @@ export function documentRoutes(): Route[] {
   let made: { readonly document: ReturnType<typeof openApi>; readonly page: string } | undefined;
   const texts = (): NonNullable<typeof made> => {
     if (made === undefined) {
-      const document = openApi([...ROUTES, json, html], version);
+      const document = openApi([...ROUTES, json, html], VERSION);
       made = { document, page: referencePage(document) };
     }
     return made;

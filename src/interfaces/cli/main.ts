@@ -4,6 +4,7 @@
 import { CommanderError } from 'commander';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
+import { VERSION } from '../../base/process/version.js';
 import { registerAccess } from './commands/access/definition.js';
 import { registerAgents } from './commands/agent/definition.js';
 import { registerApi } from './commands/api/definition.js';
@@ -116,7 +117,7 @@ export function createProgram(words?: readonly string[]): Command {
   );
   const program = new Command('muster')
     .description('A message bus for fleets of agents, on RabbitMQ and Redis.')
-    .version(version(), hasOwnVersion ? '-V' : '-V, --version')
+    .version(VERSION, hasOwnVersion ? '-V' : '-V, --version')
     .option('--json', 'print JSON: one document, or one per line for streams')
     .showHelpAfterError("(see '--help')")
     .exitOverride()
@@ -131,10 +132,6 @@ export function createProgram(words?: readonly string[]): Command {
     '\nCommands connect to the servers in AMQP_URL and REDIS_URL, or to those of a `muster up` in this folder or a parent.',
   );
   return program;
-}
-
-function version(): string {
-  return (require('../../../package.json') as { version: string }).version;
 }
 
 export async function main(words: readonly string[] = process.argv.slice(2)): Promise<void> {

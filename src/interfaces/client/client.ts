@@ -7,6 +7,7 @@ import { InvalidInput, NotSupported } from '../../base/errors/call-errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import type { Priority, PriorityInput } from '../../base/priority.js';
 import { readList } from '../../base/read-list.js';
+import { plainTimes } from '../../base/time/temporal.js';
 import { checkFilter, checkOptions, refuseTransaction } from '../../base/validation/options.js';
 import { refusePromise } from '../../base/validation/promises.js';
 import type { WaitOptions } from '../../base/waiting.js';
@@ -169,7 +170,7 @@ export class HttpClient implements AsyncDisposable {
   ): Promise<T> {
     const options: WaitOptions = 'aborted' in Object(given) ? { signal: given as AbortSignal } : (given as WaitOptions);
     checkOptions('result and outcome', options, { timeoutMs: true, signal: true });
-    const { timeoutMs, signal } = options;
+    const { timeoutMs, signal } = plainTimes(options);
     if (timeoutMs !== undefined && !(typeof timeoutMs === 'number' && timeoutMs >= 0))
       throw InvalidInput('The wait option', 'timeoutMs must be a number of milliseconds, such as 5000');
     const path = pathOf(kind, ref, '/result');
@@ -236,7 +237,7 @@ export class HttpClient implements AsyncDisposable {
 
   /** Resolves to a token with which a browser can read the stream of this task, and do nothing else. */
   async streamToken(task: TaskHandle | RunHandle | string, options: StreamTokenOptions = {}): Promise<string> {
-    const { expiresMs, ...rest } = options;
+    const { expiresMs, ...rest } = plainTimes(options);
     const path = pathOf('tasks', task, '/stream-token');
     const body = { ...rest, expires_ms: expiresMs };
     return (await this.#api.call<{ token: string }>({ path, body, isRepeatable: true })).token;

@@ -1,6 +1,10 @@
 // Declares a capability in a module that a web front end can import without the SDK.
 import type { z } from 'zod';
-import type { CapabilityContract, CapabilityOptions } from '../../core/tasks/capability-contract.js';
+import {
+  type CapabilityContract,
+  type CapabilityOptions,
+  definedOptions,
+} from '../../core/tasks/capability-contract.js';
 
 /**
  * The name and schemas of a capability, which both clients can submit. An agent offers it with
@@ -14,5 +18,5 @@ export function contract<
   name: string,
   options: CapabilityOptions<In, Out, Chunk> = {},
 ): CapabilityContract<z.input<In>, z.output<Out>, z.output<In>, z.input<Out>, z.output<Chunk>> {
-  return { name, options: options as never };
+  return { name, options: definedOptions(options) as never };
 }

@@ -5,6 +5,7 @@ import { exponentialMs } from '../../base/async/backoff.js';
 import { ApiUnavailable, Closed, InvalidConfig, InvalidInput } from '../../base/errors/call-errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { jsonLoss } from '../../base/json/loss.js';
+import { type Duration, type PlainTimes, plainTimes } from '../../base/time/temporal.js';
 import { checkOptions } from '../../base/validation/options.js';
 
 /** The options of createClient(). */
@@ -14,9 +15,9 @@ export interface HttpClientOptions {
   /** An API key, or a token of your identity provider. The API of `muster up` needs none. */
   readonly apiKey?: string | undefined;
   /** How long a call is retried during an outage. 0: never. Default: 10,000. */
-  readonly retryForMs?: number;
+  readonly retryForMs?: Duration;
   /** How long the API may be silent before a request fails. It does not apply to results and streams. Default: 10,000. */
-  readonly requestTimeoutMs?: number;
+  readonly requestTimeoutMs?: Duration;
   /** Replaces the global fetch, for example to add headers. */
   readonly fetch?: (url: string, init: RequestInit) => Promise<Response>;
 }
@@ -50,7 +51,7 @@ const concernsOneTry = (error: unknown): boolean =>
 
 export class Transport {
   readonly #url: string;
-  readonly #options: HttpClientOptions;
+  readonly #options: PlainTimes<HttpClientOptions>;
   /** The open long polls and streams. They share no signal, because some platforms bind a signal to one request. */
   readonly #waits = new Set<Limit>();
   #isClosed = false;
@@ -63,7 +64,8 @@ export class Transport {
       requestTimeoutMs: true,
       fetch: true,
     });
-    const { url = '', apiKey = '', retryForMs = 0, requestTimeoutMs = 1 } = options;
+    this.#options = plainTimes(options);
+    const { url = '', apiKey = '', retryForMs = 0, requestTimeoutMs = 1 } = this.#options;
     if (!/^https?:\/\/[^\s@?#/][^\s@?#]*$/.test(url))
       throw InvalidConfig("'url' must be the address of the HTTP API without a login, such as https://muster.example");
     // The error of fetch would quote the key.
@@ -71,7 +73,6 @@ export class Transport {
     if (!(retryForMs >= 0)) throw InvalidConfig("'retryForMs' must be a number of milliseconds");
     if (!(requestTimeoutMs > 0)) throw InvalidConfig("'requestTimeoutMs' must be a positive number of milliseconds");
     this.#url = url.replace(/\/+$/, '');
-    this.#options = options;
   }
 
   /** Resolves to the body of the response, or to undefined if it has none. */

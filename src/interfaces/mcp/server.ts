@@ -15,6 +15,7 @@ import { absentBus, brokerRequired } from '../../base/bus/absent-bus.js';
 import { TimedOut } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
+import { VERSION } from '../../base/process/version.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Principal } from '../../core/access/contract.js';
 import { runAs } from '../../core/context/running-work.js';
@@ -69,11 +70,10 @@ export function mcpServers(options: McpOptions): (request?: McpRequestContext) =
   const converters = new Map(tools.map((tool) => [tool, converterOf(tool)]));
   const dotted = tools.map((tool) => definitionOf(tool, tool.name));
   const plain = tools.map((tool) => definitionOf(tool, underscored(tool.name)));
-  const { version } = require('../../../package.json') as { version: string };
   return (request) => {
     const principal = request?.authInfo?.extra?.principal as Principal | undefined;
     const server = new Server(
-      { name: 'mcp-agent-swarm', title: 'Muster', version },
+      { name: 'mcp-agent-swarm', title: 'Muster', version: VERSION },
       { capabilities: { tools: {} }, instructions: INSTRUCTIONS, cacheHints: { 'tools/list': UNCHANGED } },
     );
     server.setRequestHandler('tools/list', (_, { mcpReq }) => {

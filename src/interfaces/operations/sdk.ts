@@ -2,6 +2,7 @@
 // the HTTP API, and so share their validation and their journal entries.
 import type { z } from 'zod';
 import type { Page } from '../../base/paging.js';
+import { plainTimes } from '../../base/time/temporal.js';
 import { checkFilter, checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { CallerContext } from '../../core/context/caller-context.js';
@@ -143,7 +144,8 @@ function withTypedLabels<Filter extends { readonly labels?: LabelFilter | undefi
 }
 
 /** Keeps unknown fields, so that the operation rejects a misspelled filter. */
-function toSelection(filter: BacklogFilter): object {
+function toSelection(given: BacklogFilter): object {
+  const filter = plainTimes(given);
   checkFilter('backlog', filter);
   validate(listOptions, filter, 'The filter');
   const { states, assignedTo, since, until, ...rest } = withTypedLabels(filter);

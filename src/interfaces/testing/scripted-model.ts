@@ -4,6 +4,7 @@ import { InvalidInput } from '../../base/errors/errors.js';
 import { propertyOf } from '../../base/errors/record.js';
 import { show } from '../../base/names.js';
 import { type Clock, sleep, systemClock } from '../../base/time/clock.js';
+import { type Duration, plainTimes } from '../../base/time/temporal.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { partsOf } from '../../integrations/ai/answer.js';
 import { SCRIPTED_PROVIDER } from '../../integrations/ai/prices.js';
@@ -47,7 +48,7 @@ export interface ScriptedModelOptions {
   /** Default: 'scripted'. */
   readonly modelId?: string;
   /** The time before each word of a stream. Default: 0. */
-  readonly delayMs?: number;
+  readonly delayMs?: Duration;
   /** Measures `delayMs`, such as the clock of a ManualWorld. Default: real time. */
   readonly clock?: Clock;
 }
@@ -87,7 +88,7 @@ export function scriptedModel(script: Script, options: ScriptedModelOptions = {}
   if (typeof script !== 'function' && !Array.isArray(script))
     throw InvalidInput('The script of a model', `${show(script)} is neither a list of replies nor a function`);
   checkOptions('scriptedModel', options, { modelId: true, delayMs: true, clock: true });
-  const { modelId = 'scripted', delayMs = 0, clock = systemClock } = options;
+  const { modelId = 'scripted', delayMs = 0, clock = systemClock } = plainTimes(options);
   const requests: ScriptedRequest[] = [];
   const holds = new Holds();
 

@@ -13,6 +13,7 @@ import { encodeBody } from '../../../base/json/encode.js';
 import { type PriorityInput, toPriority, toWord } from '../../../base/priority.js';
 import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { type Cancel, type Clock, isoTime, type Names, type Random } from '../../../base/time/clock.js';
+import type { Duration, PlainTimes } from '../../../base/time/temporal.js';
 import type { NamesOf } from '../../../base/validation/options.js';
 import { strictRequest, uuidOf } from '../../../base/wire/agent-events.js';
 import type { Emitter } from '../../emitter.js';
@@ -32,7 +33,7 @@ import { addTerms, EXPIRED, type Terms } from './terms.js';
 export const DEFAULT_REQUEST_TIMEOUT_MS = 300_000;
 export interface RequestOptions {
   /** How long to wait for the reply. Default: 5 min. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: Duration;
   /** Passed to the handler as `context.priority`. Default: the priority of the calling handler, or 'P2'. */
   readonly priority?: PriorityInput;
   /** Your own id for the request, copied into the reply. */
@@ -68,11 +69,11 @@ const REQUEST = 'agent_request';
 const LAST_REPLY_MS = 1000;
 
 /** Caps the timeout at the longest timer, since JSON cannot represent Infinity. */
-const timeoutOf = ({ timeoutMs = DEFAULT_REQUEST_TIMEOUT_MS }: RequestOptions): number =>
+const timeoutOf = ({ timeoutMs = DEFAULT_REQUEST_TIMEOUT_MS }: PlainTimes<RequestOptions>): number =>
   Math.min(timeoutMs, 2 ** 31 - 1);
 
 /** `hops`: the hop count of the calling task. `asked`: the depth of nested requests, including this one. */
-export interface SentOptions extends RequestOptions, Sponsor {
+export interface SentOptions extends PlainTimes<RequestOptions>, Sponsor {
   readonly traceExtras?: TraceExtras | undefined;
   readonly hops?: number;
   readonly asked?: number;

@@ -2,6 +2,7 @@
 
 import { name as nameSchema } from '../../../base/names.js';
 import type { BreakerRules } from '../../../base/process/config.js';
+import { type Duration, plainTimes, type WithDurations } from '../../../base/time/temporal.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../instance.js';
 import { AttemptCalls, type CallingContext } from './attempt-calls.js';
@@ -10,11 +11,11 @@ import { breakerLimits } from './contract.js';
 
 /**
  * The first call with a name fixes the options for the process. Omitted options default to the circuit breaker
- * settings. Times are in ms.
+ * settings.
  */
-export interface BreakerOptions extends Partial<BreakerRules> {
+export interface BreakerOptions extends WithDurations<Partial<BreakerRules>> {
   /** A call that takes longer fails with TIMED_OUT. Default: no timeout. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: Duration;
   /** Selects errors that are valid responses, such as a 404. They count as successes. */
   readonly ignores?: (error: unknown) => boolean;
 }
@@ -29,7 +30,7 @@ export async function underBreaker<T>(
   context?: CallingContext,
 ): Promise<T> {
   const { breakers } = instance;
-  const { timeoutMs, ignores, ...limits } = options;
+  const { timeoutMs, ignores, ...limits } = plainTimes(options);
   validate(nameSchema, name, "The breaker's name");
   const rules = breakerRulesWith(breakers.rules, validate(breakerLimits, limits, `The options of breaker '${name}'`));
   await breakers.start();

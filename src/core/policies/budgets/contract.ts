@@ -1,6 +1,7 @@
 // Schemas of budgets. A budget limits the combined usage of a task and all tasks submitted on its behalf.
 import { z } from 'zod';
 import { name, runId, taskId } from '../../../base/names.js';
+import type { Duration } from '../../../base/time/temporal.js';
 
 const MAX_UNITS = 10;
 const amount = z.number().min(0).max(1e12);
@@ -55,5 +56,5 @@ export interface ReserveOptions {
    * Reject with BUDGET_RESERVED if other reservations are in the way and none of them ends for this long. Default: 15
    * minutes, or 30 to 45 seconds if this attempt holds a reservation itself.
    */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: Duration;
 }

@@ -1,5 +1,6 @@
 // client.costs(): the usage that handlers reported, summed by task, step, capability, model, label or day.
 import { z } from 'zod';
+import { type PointInTime, plainTimes } from '../../../base/time/temporal.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../instance.js';
 import { type CostReport, costQuery } from './contract.js';
@@ -16,9 +17,9 @@ export interface CostQuery {
   /** Only tasks of this tenant. */
   readonly tenant?: string;
   /** The first day in UTC, such as '2026-01-31'. Default: 29 days before `to`; with `root`, the beginning. */
-  readonly from?: Date | string;
+  readonly from?: PointInTime | string;
   /** The last day in UTC. Default: today. */
-  readonly to?: Date | string;
+  readonly to?: PointInTime | string;
   /** The maximum number of groups. Default: 100. */
   readonly limit?: number;
 }
@@ -28,7 +29,8 @@ const clientQuery = costQuery.extend({ label: z.record(z.string(), z.string().nu
 const toDay = (day: Date | string | undefined): unknown =>
   day instanceof Date && !Number.isNaN(day.getTime()) ? dayOf(day.getTime()) : day;
 
-export async function queryCosts({ ports }: CoreInstance, { root, from, to, ...rest }: CostQuery): Promise<CostReport> {
+export async function queryCosts({ ports }: CoreInstance, asked: CostQuery): Promise<CostReport> {
+  const { root, from, to, ...rest } = plainTimes(asked);
   const given = { ...rest, root: typeof root === 'object' ? root?.id : root, from: toDay(from), to: toDay(to) };
   const { label, ...query } = validate(clientQuery, given, 'The query');
   return readCosts(ports, query, label, ports.clock.now());

@@ -3,6 +3,7 @@
 import { limitKey, limitKeyOrPattern } from '../../../base/names.js';
 import { PRIORITIES } from '../../../base/priority.js';
 import { isDenied } from '../../../base/redis/store-errors.js';
+import { type Duration, plainTime } from '../../../base/time/temporal.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CoreInstance } from '../../instance.js';
 import { tenantLimitKey } from '../../ports/tenants/contract.js';
@@ -75,9 +76,10 @@ export class Limits {
    * For `ms`, starts no task that names the key, even if no limit is defined for it. Running tasks continue. A longer
    * pause that is in effect stays. Resolves to the ms for which the limit is now paused.
    */
-  async pause(key: string, ms: number): Promise<number> {
+  async pause(key: string, ms: Duration): Promise<number> {
     const { ports, emitter } = this.#instance;
-    const left = await ports.limits.pause(validate(limitKey, key, 'The limit'), validate(pauseMs, ms, 'The pause'));
+    const time = validate(pauseMs, plainTime(ms, 'pause'), 'The pause');
+    const left = await ports.limits.pause(validate(limitKey, key, 'The limit'), time);
     emitter.emit('limit.paused', { limit: key, ms: left });
     // An agent may pause a limit without permission to read tenants.
     await this.#warnIfNoTenant(key).catch((error) => {

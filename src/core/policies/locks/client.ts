@@ -5,6 +5,7 @@ import { onAbort } from '../../../base/async/on-abort.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { lastOfFull } from '../../../base/paging.js';
 import { readList } from '../../../base/read-list.js';
+import { type Duration, plainTimes } from '../../../base/time/temporal.js';
 import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import { currentWork } from '../../context/running-work.js';
@@ -19,9 +20,9 @@ export interface LockOptions {
   /** 'exclusive' (default): a single holder. 'shared': held together with other 'shared' holders. */
   readonly mode?: LockMode;
   /** How long to wait, in ms, before rejecting with LOCK_HELD. 0: do not wait. Default: no limit. */
-  readonly waitMs?: number;
+  readonly waitMs?: Duration;
   /** The lock expires after this many ms unless extended. Default: held until it is released or its process exits. */
-  readonly ttlMs?: number;
+  readonly ttlMs?: Duration;
   /** Aborts the wait, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
 }
@@ -49,7 +50,7 @@ const around = new AsyncLocalStorage<readonly string[]>();
 /** Throws INVALID_INPUT for an invalid name or option. */
 export function checkAcquireOptions(lock: string, options: LockOptions = {}): Omit<AcquireOptions, 'within'> {
   checkOptions('the lock', options, OPTIONS);
-  const { mode = 'exclusive', waitMs, ttlMs, signal } = options;
+  const { mode = 'exclusive', waitMs, ttlMs, signal } = plainTimes(options);
   if (!lockModes.includes(mode)) throw InvalidInput('The lock', `mode: use ${lockModes.join(' or ')}`);
   if (waitMs !== undefined && waitMs !== Number.POSITIVE_INFINITY) checkTime('waitMs', waitMs, 0);
   if (ttlMs !== undefined) checkTime('ttlMs', ttlMs, 1);

@@ -8,6 +8,7 @@ import { within } from '../../../base/async/within.js';
 import { Closed } from '../../../base/errors/errors.js';
 import type { PriorityClass } from '../../../base/priority.js';
 import type { Cancel, Clock, Names } from '../../../base/time/clock.js';
+import { type Duration, plainTime } from '../../../base/time/temporal.js';
 import type { Emitter } from '../../emitter.js';
 import type { LockOptions } from './client.js';
 import type { LockMode } from './contract.js';
@@ -91,7 +92,7 @@ export interface HeldLock extends AsyncDisposable {
   /** Aborts when the lock is lost, before it can be granted again. `reason` is the error. */
   readonly signal: AbortSignal;
   /** Sets the expiry to `ms` from now, if the lock was acquired with `ttlMs`. Rejects with LOCK_LOST. */
-  extend(this: void, ms: number): Promise<void>;
+  extend(this: void, ms: Duration): Promise<void>;
   /**
    * Releases the lock. Never rejects: if Redis is unavailable, the lock is released when Redis recovers or this
    * process's lease expires.
@@ -339,7 +340,7 @@ export class LockKeeper {
       lock,
       token,
       signal: claim.abort.signal,
-      extend: (ms) => this.#extend(claim, ms),
+      extend: async (ms) => this.#extend(claim, plainTime(ms, 'extend')),
       release,
       [Symbol.asyncDispose]: release,
     });

@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { identity, MAX_PARTICIPANTS, runId } from '../../../base/names.js';
+import type { Duration } from '../../../base/time/temporal.js';
 import { untrusted } from '../../queue/task/untrusted/contract.js';
 
 export const MAX_QUESTION = 4000;
@@ -121,7 +122,7 @@ export interface VoteOptions {
    */
   readonly threshold?: number;
   /** The maximum time that the vote stays open. Default: 5 minutes. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: Duration;
   /** Opening a vote again with the same key returns the original vote. */
   readonly idempotencyKey?: string;
 }

@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { agentName, limitKey, splitTaskId, taskId } from '../../../base/names.js';
+import { type PointInTime, plainTimes } from '../../../base/time/temporal.js';
 import { unknownName } from '../../../base/validation/closest.js';
 import { validate } from '../../../base/validation/validate.js';
 import { rootOfTask } from '../../queue/task/lineage.js';
@@ -30,9 +31,9 @@ export interface TaskListOptions extends Partial<TaskFilter> {
   /** The tasks that require all of these tags. */
   readonly requires?: readonly string[];
   /** Inclusive bounds on the submission time. A task that was added to a run from before `since` is not found. */
-  readonly since?: Date;
+  readonly since?: PointInTime;
   /** The latest submission time; see `since`. */
-  readonly until?: Date;
+  readonly until?: PointInTime;
 }
 /** The labels that a task must have. null matches any value. */
 export type LabelFilter = Readonly<Record<string, string | null>>;
@@ -60,10 +61,8 @@ function statesMeantBy(word: string): readonly string[] {
 }
 
 /** All tasks that match, or the first `limit`. Rejects with INVALID_INPUT. */
-export async function listTasks(
-  tasks: Tasks,
-  { since, until, limit, ...given }: TaskListOptions,
-): Promise<readonly Task[]> {
+export async function listTasks(tasks: Tasks, options: TaskListOptions): Promise<readonly Task[]> {
+  const { since, until, limit, ...given } = plainTimes(options);
   validate(listOptions, { ...given, since, until }, 'The filter');
   const states = given.states?.flatMap(statesMeantBy);
   const filter = { ...given, states, limit: limit ?? PAGE, since: since?.getTime(), until: until?.getTime() };

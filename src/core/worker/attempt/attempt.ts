@@ -13,6 +13,7 @@ import { splitTaskId } from '../../../base/names.js';
 import { type Priority, toPriority } from '../../../base/priority.js';
 import { type HandlerLog, mutedWhile } from '../../../base/telemetry/handler-log.js';
 import { currentExtras } from '../../../base/telemetry/tracing.js';
+import { type Duration, plainTime } from '../../../base/time/temporal.js';
 import { refuseOptions } from '../../../base/validation/surplus.js';
 import type { Await } from '../../../base/waiting.js';
 import type { StepRun } from '../../data/output/segments.js';
@@ -502,7 +503,8 @@ export class Attempt implements Context, Host {
 
   readonly extend: Context['extend'] = (ms) => this.gate.pass(() => this.#extend(ms));
 
-  async #extend(ms: number): Promise<void> {
+  async #extend(given: Duration): Promise<void> {
+    const ms = plainTime(given, 'extend');
     if (!(ms > 0 && ms <= MAX_MS)) throw InvalidInput('The extension', `${ms} ms is not between 0 and 7 days`);
     if (!(await this.#deps.tasks.extend(this.id, this.token, ms))) throw this.#lifetime.lose();
     this.#lifetime.timeLimit.extend(ms);

@@ -5,6 +5,7 @@ import { untilStored } from '../../../base/async/retry-call.js';
 import { reportFailure } from '../../../base/async/service.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { sleep } from '../../../base/time/clock.js';
+import { type PlainTimes, plainTimes } from '../../../base/time/temporal.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import { refusal } from '../../context/running-work.js';
@@ -132,12 +133,12 @@ export class AttemptBudget {
 
   async reserve(given: Amounts, options: ReserveOptions = {}): Promise<Reservation> {
     checkOptions('reserve', options, { timeoutMs: true });
-    const { timeoutMs } = options;
+    const { timeoutMs } = plainTimes(options);
     if (timeoutMs !== undefined && !(timeoutMs >= 0))
       throw InvalidInput('The timeout of a reservation', `${timeoutMs} is not a number of ms`);
     const wanted = validate(amounts, given, 'The reservation');
     const terms = { needed: wanted, estimate: { ...this.#deps.spender(), used: wanted } };
-    const { settle, release } = await this.#reserve(terms, { ...options, ifInterrupted: this.#deps.ifInterrupted });
+    const { settle, release } = await this.#reserve(terms, { timeoutMs, ifInterrupted: this.#deps.ifInterrupted });
     return { amounts: wanted, settle, release, [Symbol.asyncDispose]: release };
   }
 
@@ -154,7 +155,7 @@ export class AttemptBudget {
 
   async #reserve(
     { needed, most, estimate: given }: Omit<CallTerms, 'most'> & Partial<CallTerms>,
-    { timeoutMs, ifInterrupted }: ReserveOptions & { readonly ifInterrupted?: number | undefined },
+    { timeoutMs, ifInterrupted }: PlainTimes<ReserveOptions> & { readonly ifInterrupted?: number | undefined },
   ): Promise<CallReservation> {
     const { instance, attempt, signal } = this.#deps;
     const { random, names, clock } = instance.ports;

@@ -3,6 +3,7 @@
 import type { z } from 'zod';
 import type { Priority } from '../../../base/priority.js';
 import type { Log } from '../../../base/telemetry/handler-log.js';
+import type { Duration, PointInTime } from '../../../base/time/temporal.js';
 import type { Artifact, ArtifactOptions } from '../../data/artifacts/contract.js';
 import type { BlobContent } from '../../data/blobs/contract.js';
 import type { BreakerOptions } from '../../policies/breakers/dependency-call.js';
@@ -122,7 +123,7 @@ export interface Context {
    * Has no effect on a task without a timeout. Rejects with LEASE_LOST if another attempt took over, with INVALID_INPUT
    * above 7 days, and with NOT_SUPPORTED in a request, whose caller sets the timeout.
    */
-  extend(this: void, ms: number): Promise<void>;
+  extend(this: void, ms: Duration): Promise<void>;
   /**
    * Runs a side effect once across the attempts of a task. The first attempt runs `act` and stores its return value
    * with the task as JSON. Later attempts get that value without running `act`. Every attempt gets a copy of the stored
@@ -180,7 +181,7 @@ export interface Context {
   /** Like client.votes.result(), but as a step: waits until the vote has ended. */
   vote(this: void, vote: string | { readonly id: string }): Promise<Vote>;
   /** Waits for a number of ms or until a Date, at most 366 days. */
-  sleep(this: void, key: string, time: number | Date): Promise<void>;
+  sleep(this: void, key: string, time: Duration | PointInTime): Promise<void>;
   /**
    * Waits until a person approves with `muster task approve` or client.approve(). Resolves to false if the approval is
    * refused, or is not given within `expiresMs`. Rejects with NOT_SUPPORTED in a request.

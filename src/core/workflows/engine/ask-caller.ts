@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { NotSupported } from '../../../base/errors/errors.js';
 import { answerSchema } from '../../../base/json/published-schema.js';
+import { plainTimes } from '../../../base/time/temporal.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import { requireZod } from '../../../base/validation/require-zod.js';
 import { validate } from '../../../base/validation/validate.js';
@@ -29,7 +30,7 @@ export function askCallerStep<Answer>(
   options: AskCallerOptions<Answer> = {},
 ): EventStep<Answer | undefined> {
   checkOptions('context.askCaller', options, { schema: true, expiresMs: true });
-  const { schema, expiresMs } = options;
+  const { schema, expiresMs } = plainTimes(options);
   validate(questionText, text, 'The question for the caller');
   checkExpiry('The time to wait for an answer', expiresMs);
   requireZod(schema, 'The schema of an answer');

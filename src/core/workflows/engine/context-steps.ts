@@ -5,6 +5,7 @@
 import { hash } from 'node:crypto';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { canonical, digestOf } from '../../../base/json/digest.js';
+import { type Duration, type PointInTime, plainTimes } from '../../../base/time/temporal.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import { refusePromise } from '../../../base/validation/promises.js';
 import type { EngineClient } from '../../ports/client.js';
@@ -179,7 +180,7 @@ export class ContextSteps {
       const id = String(task);
       if (id === this.#deps.id) throw InvalidInput('The task', 'it would wait for itself');
       checkOptions('context.result', options, { timeoutMs: true });
-      const { timeoutMs: limit } = options;
+      const { timeoutMs: limit } = plainTimes(options);
       checkExpiry('The time to wait for a result', limit);
       const count = limit === undefined ? 0 : (this.#limitedWaits.get(id) ?? 0) + 1;
       if (count > 0) this.#limitedWaits.set(id, count);
@@ -203,7 +204,7 @@ export class ContextSteps {
     });
   }
 
-  sleep(key: string, time: number | Date): Promise<void> {
+  sleep(key: string, time: Duration | PointInTime): Promise<void> {
     const { engine, client } = this.#deps;
     return beginExposed(engine, () => {
       const own = this.#use('sleep', this.#key(key));

@@ -1,6 +1,7 @@
 // Implements context.handOff(): transfers the task to another capability, or requests that and waits for the response.
 
 import { untilAborted } from '../../../base/async/on-abort.js';
+import { plainTimes } from '../../../base/time/temporal.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Marked } from '../../policies/untrusted/marked.js';
 import { type Handoff, handoffTerms, readHandoffId } from '../../ports/handoffs/contract.js';
@@ -59,12 +60,13 @@ export class HandOffs {
 export async function requestHandOff(
   host: Host,
   to: string | Named,
-  { ask = false, expiresMs = 300_000, ...about }: HandOffOptions,
+  options: HandOffOptions,
   now: number,
   countCall: (receiver: string) => number,
   rules?: LibraryRules,
 ): Promise<Declined | Pending> {
   host.signal.throwIfAborted();
+  const { ask = false, expiresMs = 300_000, ...about } = plainTimes(options);
   checkExpiry('The time to wait for an answer', expiresMs);
   const terms = validate(handoffTerms, { ...about, capability: (to as Named)?.name ?? to }, 'The handoff');
   const { handoffs } = host.client;

@@ -4,6 +4,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { afterMicrotasks } from '../../../base/async/event-loop.js';
 import type { Cancel } from '../../../base/time/clock.js';
+import { plainTime } from '../../../base/time/temporal.js';
 import { checkAcquireOptions, type LockOptions } from '../../policies/locks/client.js';
 import type { HeldLock, WorkflowLocks } from '../../policies/locks/keeper.js';
 import { checkTime, lostLock } from '../../policies/locks/rules.js';
@@ -126,7 +127,8 @@ export class LockSections implements WorkflowLocks {
   /** Outside of steps each call is a step, so that a replay does not extend the lock again. */
   #extender(section: string, lock: string, holding: Holding | undefined): HeldLock['extend'] {
     let count = 0;
-    return async (ms) => {
+    return async (given) => {
+      const ms = plainTime(given, 'extend');
       checkTime('the time', ms, 1);
       const act = (): Promise<void> => holding?.extend(ms) ?? Promise.reject(lostLock(lock, 'it was released'));
       if (this.#scope.isInStep) return act();

@@ -1,6 +1,7 @@
 // The options and results of the waiting steps of a context or a flow.
 import type { z } from 'zod';
 import type { Json } from '../../../base/json/value.js';
+import type { Duration } from '../../../base/time/temporal.js';
 import type { SubmitOptions } from '../../tasks/client.js';
 import type { Uniqueness } from '../../tasks/contract.js';
 
@@ -8,12 +9,12 @@ export interface AskCallerOptions<Answer = unknown> {
   /** The type of the answer. Default: a string for a message of text, and otherwise its data. */
   readonly schema?: z.ZodType<Answer>;
   /** After this time the wait resolves to undefined. Default: no limit. */
-  readonly expiresMs?: number;
+  readonly expiresMs?: Duration;
 }
 
 export interface ResultOptions {
   /** After this time the step rejects with WAIT_TIMEOUT, and the awaited task keeps running. Default: no limit. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: Duration;
 }
 
 /** The options of context.handOff(). */
@@ -27,12 +28,12 @@ export interface HandOffOptions {
   /** true: the receiver must accept the handoff. Default: the task is handed off immediately. */
   readonly ask?: boolean;
   /** With `ask`: how long to wait for a response. Default: 5 min. */
-  readonly expiresMs?: number;
+  readonly expiresMs?: Duration;
 }
 
 export interface ApprovalStepOptions {
   /** The approval expires after this time. Default: no limit. */
-  readonly expiresMs?: number;
+  readonly expiresMs?: Duration;
   /** The risk of the action, from 0 (harmless) to 1. */
   readonly risk?: number;
   /** The question for the approver. It is shown whole, with secrets redacted. At most 250,000 characters. */

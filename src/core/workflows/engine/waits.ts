@@ -10,6 +10,7 @@ import { compileSchema } from '../../../base/json/schema.js';
 import { tryParse } from '../../../base/json/text.js';
 import { show } from '../../../base/names.js';
 import { redactPayload, redactText } from '../../../base/telemetry/redact.js';
+import { type Duration, type PointInTime, plainTime, plainTimes } from '../../../base/time/temporal.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import { requireZod } from '../../../base/validation/require-zod.js';
 import { validate } from '../../../base/validation/validate.js';
@@ -43,14 +44,16 @@ export function checkExpiry(what: string, ms: number | undefined): void {
 }
 
 /** Returns the number of ms until `time`. `now`: Unix time in ms. */
-export function checkSleep(time: number | Date, now: number): number {
+export function checkSleep(given: Duration | PointInTime, now: number): number {
+  const time = plainTime(given, 'sleep');
   const ms = time instanceof Date ? time.getTime() - now : time;
   if (typeof ms === 'number' && ms <= MAX_WAIT_MS) return Math.max(0, ms);
   throw InvalidInput('The time to sleep', `${show(time)} is not a Date or a number of ms, at most 366 days`);
 }
 
 /** `key`: the name that the caller gave the step. */
-export function sleepStep(name: string, key: string, time: number | Date, now: number): SleepStep<void> {
+export function sleepStep(name: string, key: string, given: Duration | PointInTime, now: number): SleepStep<void> {
+  const time = plainTime(given, 'sleep');
   const ms = checkSleep(time, now);
   const limit = time instanceof Date ? new Date(time) : ms;
   return { kind: 'sleep', name, limit, format1Key: `#sleep:${key}`, read: () => undefined };
@@ -62,7 +65,7 @@ export function decisionStep<Data>(
   options: DecisionOptions<Data> = {},
 ): ApprovalStep<Decision<Data>> {
   checkOptions('the approval', options, { expiresMs: true, risk: true, question: true, schema: true });
-  const { expiresMs, risk, question, schema } = options;
+  const { expiresMs, risk, question, schema } = plainTimes(options);
   checkExpiry('The time to wait for an approval', expiresMs);
   if (risk !== undefined) validate(riskSchema, risk, 'The risk of an approval');
   if (question !== undefined && typeof question !== 'string')

@@ -2,6 +2,7 @@
 import type { z } from 'zod';
 import type { RetryPolicy } from '../../../base/async/retry.js';
 import type { BeginTransaction, Database, TransactionOf } from '../../../base/postgres/application.js';
+import type { Duration, PointInTime } from '../../../base/time/temporal.js';
 import type { Vote, VoteOptions } from '../../ports/votes/contract.js';
 import type { CapabilityContract } from '../../tasks/capability-contract.js';
 import type { Context } from '../../worker/attempt/context.js';
@@ -51,7 +52,7 @@ export interface FanOutOptions {
 
 export interface EventOptions {
   /** After this time the wait resolves to undefined. Default: no limit. */
-  readonly expiresMs?: number;
+  readonly expiresMs?: Duration;
 }
 
 /**
@@ -158,7 +159,7 @@ export interface Flow {
    */
   decision<Data = unknown>(name: string, options?: DecisionOptions<Data>): Promise<Decision<Data>>;
   /** Waits for a number of ms or until a Date, at most 366 days. */
-  sleep(name: string, time: number | Date): Promise<void>;
+  sleep(name: string, time: Duration | PointInTime): Promise<void>;
   /**
    * Waits for client.workflows.send() with this name, and resolves to the event's data, or to undefined if no event
    * arrives within `expiresMs`.

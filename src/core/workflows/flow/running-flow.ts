@@ -6,6 +6,7 @@ import { retryPolicy } from '../../../base/async/retry.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { encodeResult } from '../../../base/json/encode.js';
 import { show } from '../../../base/names.js';
+import { plainTimes } from '../../../base/time/temporal.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import { refuseOptions } from '../../../base/validation/surplus.js';
 import { validate } from '../../../base/validation/validate.js';
@@ -201,9 +202,10 @@ export class RunningFlow implements Flow {
   readonly event = <T>(name: string, options: EventOptions = {}): Promise<T | undefined> => {
     checkOptions('flow.event', options, { expiresMs: true });
     const event = this.#begin('flow.event', name, (): Step<T | undefined> => {
-      checkExpiry('The time to wait for an event', options.expiresMs);
+      const { expiresMs } = plainTimes(options);
+      checkExpiry('The time to wait for an event', expiresMs);
       const read = decodeValue as () => T | undefined;
-      return { kind: 'event', name, limit: options.expiresMs, format1Key: `#expires:${name}`, read };
+      return { kind: 'event', name, limit: expiresMs, format1Key: `#expires:${name}`, read };
     });
     return this.#listening(name, event);
   };
@@ -214,7 +216,8 @@ export class RunningFlow implements Flow {
     const receive = (options: EventOptions = {}): Promise<T> =>
       beginExposed(this.#engine, () => {
         checkOptions('inbox.receive', options, { expiresMs: true });
-        if (options.expiresMs !== 0) checkExpiry('The time to wait for a message', options.expiresMs);
+        const { expiresMs } = plainTimes(options);
+        if (expiresMs !== 0) checkExpiry('The time to wait for a message', expiresMs);
         // A receive() that has lost a race would take the next message, and nothing would read it.
         if (this.#receiving.has(inbox))
           throw InvalidInput(
@@ -227,7 +230,7 @@ export class RunningFlow implements Flow {
           this.#receiving.delete(inbox);
           return decodeValue(entry) as T;
         };
-        const step = { kind: 'event', name: `${inbox} #${number}`, inbox, limit: options.expiresMs, read } as const;
+        const step = { kind: 'event', name: `${inbox} #${number}`, inbox, limit: expiresMs, read } as const;
         this.#unique(step);
         this.#receiving.add(inbox);
         return { ...step, onFailed: () => this.#receiving.delete(inbox) };

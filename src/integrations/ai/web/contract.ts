@@ -1,5 +1,6 @@
 // The options for serving a stream to browsers.
 import { z } from 'zod';
+import type { Duration } from '../../../base/time/temporal.js';
 
 export const streamFormat = z.enum(['entries', 'ai-sdk']).default('entries');
 export type StreamFormat = z.output<typeof streamFormat>;
@@ -19,7 +20,7 @@ export interface StreamTokenOptions {
   /** What the holder is not shown. Such a token opens only the format 'ai-sdk'. */
   readonly hide?: readonly Hidden[] | undefined;
   /** From one second to one day. Default: 15 minutes. */
-  readonly expiresMs?: number | undefined;
+  readonly expiresMs?: Duration | undefined;
 }
 
 export interface StreamResponseOptions {

@@ -4,6 +4,7 @@ import { Readable } from 'node:stream';
 import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { SSE_TYPE, sseBody, UNBUFFERED } from '../../../base/net/sse.js';
+import { plainTimes } from '../../../base/time/temporal.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Scope } from '../../../core/access/contract.js';
 import { issueStreamToken } from '../../../core/access/stream-tokens.js';
@@ -116,7 +117,7 @@ export async function streamToken(
   options: StreamTokenOptions,
   scope?: Scope,
 ) {
-  const { tree, hide, expiresMs } = validate(tokenOptions, options, 'The options of streamToken');
+  const { tree, hide, expiresMs } = validate(tokenOptions, plainTimes(options), 'The options of streamToken');
   const { since } = await pendingTasks.orRelayed(id, () => findSubject(ports.tasks, id, tree));
   return issueStreamToken(
     ports,

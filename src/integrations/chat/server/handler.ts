@@ -10,6 +10,7 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { name as capabilityName } from '../../../base/names.js';
 import { SSE_TYPE, sseBody, UNBUFFERED } from '../../../base/net/sse.js';
+import { type Duration, plainTimes } from '../../../base/time/temporal.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Hidden } from '../../ai/web/parts.js';
@@ -39,7 +40,7 @@ export interface ChatHandlerOptions {
   /** What the page does not receive. Later turns still do. */
   readonly hide?: readonly Hidden[];
   /** A conversation is deleted this long after its last change. Default: 30 days. */
-  readonly retentionMs?: number;
+  readonly retentionMs?: Duration;
   /** The largest request, including the files of its message. Default: 4 MiB. */
   readonly maxBytes?: number;
 }
@@ -71,7 +72,7 @@ export function chatHandler(
     maxBytes: true,
   });
   const name = validate(capabilityName, typeof chat === 'string' ? chat : chat?.name, 'The chat');
-  const { hide, retentionMs, maxBytes } = validate(settings, options, 'The options of chatHandler');
+  const { hide, retentionMs, maxBytes } = validate(settings, plainTimes(options), 'The options of chatHandler');
   const { authorize, client: given = sharedClient } = options;
   if (typeof authorize !== 'function')
     throw InvalidInput("The option 'authorize'", 'it is missing. Pass a function that returns { user } for a request');

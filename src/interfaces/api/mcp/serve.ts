@@ -9,6 +9,7 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { Forbidden } from '../../../base/errors/http-errors.js';
 import { isRecord } from '../../../base/is-record.js';
 import { SSE_TYPE, UNBUFFERED } from '../../../base/net/sse.js';
+import { VERSION } from '../../../base/process/version.js';
 import { hasManyValues, MANY_VALUES } from '../../../base/validation/validate.js';
 import { isOriginAllowed } from '../cors.js';
 import { REQUEST_ENDED } from '../request-end.js';
@@ -63,9 +64,8 @@ export async function serveMcpRequest(
 }
 
 function serverOf(calls: ToolCalls): McpServer {
-  const { version } = require('../../../../package.json') as { version: string };
   const extensions = [tasksExtension(calls.guest, (error) => calls.explain(error))];
-  const mcp = new McpServer({ name: 'muster', title: 'Muster', version }, { extensions });
+  const mcp = new McpServer({ name: 'muster', title: 'Muster', version: VERSION }, { extensions });
   // Sentry replaces this method of each new server, in order to export the arguments and results of its tools.
   Reflect.deleteProperty(mcp, 'connect');
   // Plain handlers instead of registered tools, so that a call reads only its own capability.

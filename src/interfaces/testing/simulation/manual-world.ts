@@ -10,6 +10,7 @@ import { NotSupported, TimedOut } from '../../../base/errors/errors.js';
 import { compact } from '../../../base/objects.js';
 import { isolatedConfig } from '../../../base/process/config.js';
 import { ManualClock } from '../../../base/time/manual-clock.js';
+import { type Duration, plainTime } from '../../../base/time/temporal.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import { refusePromise } from '../../../base/validation/promises.js';
 import { onWarning } from '../../../core/queue/attempt/warnings.js';
@@ -94,7 +95,7 @@ export class ManualWorld implements AsyncDisposable {
    * Advances the clock until the promise settles, and returns its result. Rejects with TIMED_OUT after `limitMs` of
    * virtual time. The default is ten years, or less (but at least an hour) in a world that is continuously busy.
    */
-  async until<T>(promise: Promise<T>, limitMs?: number): Promise<T> {
+  async until<T>(promise: Promise<T>, limitMs?: Duration): Promise<T> {
     let isSettled = false;
     const settled = (): void => {
       isSettled = true;
@@ -108,7 +109,7 @@ export class ManualWorld implements AsyncDisposable {
    * Advances the clock until `task` or one of its descendants waits for an approval, and returns that approval. Without
    * `task`, any task counts. Rejects if the task ends first, and with TIMED_OUT like until().
    */
-  approval(task?: TaskHandle | string, limitMs?: number): Promise<PendingApproval> {
+  approval(task?: TaskHandle | string, limitMs?: Duration): Promise<PendingApproval> {
     refusePromise('The task of ManualWorld.approval()', task);
     const id = task === undefined ? undefined : String(task);
     return this.#advanceUntil('ManualWorld.approval()', () => pendingApproval(this.client, id), limitMs);
@@ -155,7 +156,8 @@ export class ManualWorld implements AsyncDisposable {
     return openChannel(this.#world.broker);
   }
 
-  async #advanceUntil<T>(subject: string, find: () => T | undefined | Promise<T | undefined>, limitMs?: number) {
+  async #advanceUntil<T>(subject: string, find: () => T | undefined | Promise<T | undefined>, limit?: Duration) {
+    const limitMs = plainTime(limit, 'limitMs');
     const start = this.clock.now();
     const end = start + (limitMs ?? MAX_WAIT_MS);
     this.#time.wake();
@@ -171,8 +173,8 @@ export class ManualWorld implements AsyncDisposable {
   }
 
   /** Advances the clock by `ms`, and runs everything that becomes due. */
-  async advance(ms: number): Promise<void> {
-    const end = this.clock.now() + ms;
+  async advance(ms: Duration): Promise<void> {
+    const end = this.clock.now() + plainTime(ms, 'advance');
     this.#time.wake();
     await nextTurn();
     while (this.clock.now() < end) {
@@ -182,9 +184,10 @@ export class ManualWorld implements AsyncDisposable {
   }
 
   /** Resolves after `ms` on the world's clock, and does not advance it. For fakes of services that take time. */
-  readonly sleep = (ms: number): Promise<void> => new Promise((resolve) => this.clock.after(ms, resolve));
+  readonly sleep = (ms: Duration): Promise<void> =>
+    new Promise((resolve) => this.clock.after(plainTime(ms, 'sleep'), resolve));
 
-  /** Closes everything. Stop agents first. `await using` calls it at the end of the block. */
+  /** Closes everything, without waiting for running handlers. `await using` calls it at the end of the block. */
   close(): Promise<void> {
     return this.until(this.#close());
   }

@@ -6,6 +6,7 @@ import type { Calls } from '../../../base/calls.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { digestOf } from '../../../base/json/digest.js';
 import type { Participant } from '../../../base/participant.js';
+import { type Duration, type PlainTimes, plainTimes } from '../../../base/time/temporal.js';
 import { checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { Await } from '../../../base/waiting.js';
@@ -28,7 +29,7 @@ export interface SyncOptions {
   /** How many parties must arrive. Default: all. */
   readonly atLeast?: number;
   /** How long a round accepts arrivals, counted from the first arrival. Default: 5 minutes. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: Duration;
 }
 
 export interface SyncDeps extends Participant {
@@ -84,12 +85,12 @@ export async function sync(
   return parties.filter((party) => ended.arrived.includes(party));
 }
 
-function checked(name: string, options: SyncOptions): Required<SyncOptions> {
+function checked(name: string, options: SyncOptions): Required<PlainTimes<SyncOptions>> {
   checkOptions('coordination.sync', options, { parties: true, atLeast: true, timeoutMs: true });
   if (typeof name !== 'string' || name === '') throw InvalidInput('The sync point', 'its name is not a string');
   if (!Array.isArray(options?.parties) || options.parties.length === 0)
     throw InvalidInput('The sync point', "list the agents and clients that can arrive in 'parties'");
-  const { timeoutMs: timeout_ms = 300_000 } = options;
+  const { timeoutMs: timeout_ms = 300_000 } = plainTimes(options);
   // Parties and timeout have the same limits as the voters and the timeout of a vote.
   const spec = validate(
     voteSpec,

@@ -11,6 +11,7 @@ import { lastOfFull } from '../../../base/paging.js';
 import type { Participant } from '../../../base/participant.js';
 import { readList } from '../../../base/read-list.js';
 import { isoTime, sleep } from '../../../base/time/clock.js';
+import { type Duration, plainTimes } from '../../../base/time/temporal.js';
 import { checkFilter, checkOptions } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { CallerContext } from '../../../core/context/caller-context.js';
@@ -289,9 +290,9 @@ export class Session {
    * or answered; ask() returns the details. The claim expires after `forMs` (default 10 minutes) or when the agent goes
    * offline. A handler that runs again takes over its earlier claims.
    */
-  async claim(question: string, options: { readonly forMs?: number } = {}): Promise<boolean> {
+  async claim(question: string, options: { readonly forMs?: Duration } = {}): Promise<boolean> {
     checkOptions('session.claim', options, { forMs: true });
-    return (await this.ask(question, options.forMs)).granted;
+    return (await this.ask(question, plainTimes(options).forMs)).granted;
   }
 
   /** Like claim(), but also returns who holds the claim or which finding answers the question. */

@@ -13,6 +13,7 @@ import { lastOfFull } from '../../../base/paging.js';
 import type { Participant } from '../../../base/participant.js';
 import { readList } from '../../../base/read-list.js';
 import { isoTime } from '../../../base/time/clock.js';
+import { plainTimes } from '../../../base/time/temporal.js';
 import { checkFilter, checkOptions, type NamesOf } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import type { LimitedAwait, WaitOptions } from '../../../base/waiting.js';
@@ -80,7 +81,7 @@ export class Votes<Client = unknown> {
    */
   async open(question: string, options: VoteOptions = {}): Promise<Vote> {
     checkOptions('votes.open', options, VOTE_OPTIONS);
-    const { timeoutMs: timeout_ms, idempotencyKey: key, ...rest } = options;
+    const { timeoutMs: timeout_ms, idempotencyKey: key, ...rest } = plainTimes(options);
     const spec = validate(voteSpec, { ...rest, question, timeout_ms }, 'The vote');
     const { calls, callerContext, caller, identity: by } = this.#deps;
     const find = (stored: string) => this.#instance.ports.votes.find(idOfKey(stored, caller));

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { limitKey, taskId } from '../../../base/names.js';
 import { many } from '../../../base/paging.js';
+import type { PointInTime } from '../../../base/time/temporal.js';
 import { timestamp } from '../../../base/time/timestamp.js';
 import { gives } from '../../../base/validation/named-schemas.js';
 import { sourceId } from '../../../core/tasks/contract.js';
@@ -26,7 +27,7 @@ export interface HistoryFilter {
   /** A run or tree is selected if it, or one of its tasks, has all of them. */
   readonly labels: Readonly<Record<string, string>>;
   /** Only work submitted at or after this time. */
-  readonly since?: Date;
+  readonly since?: PointInTime;
   /** Only the work of this tenant. */
   readonly tenant?: string;
   /** The maximum number of tasks. Default: 500. */
