@@ -1,6 +1,6 @@
 // Converts any thrown value to a record of bounded plain strings that can be stored and sent. Never throws, even if
 // reading the value does.
-import { inspect, types } from 'node:util';
+import { inspect } from 'node:util';
 import { withOutput, withSignal } from './command-output.js';
 import { MusterError } from './muster-error.js';
 
@@ -156,7 +156,7 @@ function clean(text: string, max: number): string {
 
 /** True for errors of another realm too, such as a test runner's. */
 function isError(thrown: unknown): boolean {
-  return attempt(() => types.isNativeError(thrown) || thrown instanceof Error) === true;
+  return attempt(() => Error.isError(thrown) || thrown instanceof Error) === true;
 }
 
 function isList(value: unknown): value is unknown[] {

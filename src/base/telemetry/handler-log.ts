@@ -1,7 +1,7 @@
 // The log for handlers: writes JSON lines to stderr, with the ids of task and trace, and passes them on for storage.
 // Pino is loaded with the first line. A log call never throws, whatever its arguments are: it would fail the task that
 // made it.
-import { format, types } from 'node:util';
+import { format } from 'node:util';
 import { errorMessage } from '../errors/record.js';
 import type { LogSink } from './log-sink.js';
 import { both, stream } from './log-streams.js';
@@ -140,7 +140,7 @@ function lineOf([first, ...rest]: readonly unknown[], hide: Hide): Line {
 const formatted = (parts: readonly unknown[], hide: Hide): string =>
   format(...parts.map((part) => (typeof part === 'object' ? redact(part, hide) : part)));
 
-const isError = (value: unknown): boolean => types.isNativeError(value) || value instanceof Error;
+const isError = (value: unknown): boolean => Error.isError(value) || value instanceof Error;
 
 function toFields(given: unknown): object {
   if (given === undefined || given === null) return {};

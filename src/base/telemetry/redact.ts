@@ -242,7 +242,7 @@ export function redact(value: unknown, hide: (text: string) => string = redactTe
 
 /** The content of an object that does not keep it in its own fields. Any other object is returned as it is. */
 function toPlain(value: object): unknown {
-  if (types.isNativeError(value) || value instanceof Error) return errorRecord(value);
+  if (Error.isError(value) || value instanceof Error) return errorRecord(value);
   if (ArrayBuffer.isView(value) || types.isAnyArrayBuffer(value)) return `[${value.byteLength} bytes]`;
   if (types.isSet(value)) return [...value];
   const { toJSON, [Symbol.toStringTag]: tag } = value as { toJSON?: unknown; [Symbol.toStringTag]?: unknown };

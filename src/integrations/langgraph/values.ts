@@ -48,7 +48,7 @@ const untagged = (value: unknown): unknown => (isTagged(value) ? PARSERS[value[T
 
 /** An object with its own toJSON() may have private fields, which a copy would lack. LangChain's messages have none. */
 function isContainer(value: unknown): value is object {
-  if (typeof value !== 'object' || value === null || is.isTypedArray(value) || is.isNativeError(value)) return false;
+  if (typeof value !== 'object' || value === null || is.isTypedArray(value) || Error.isError(value)) return false;
   return !('toJSON' in value) || 'lc_serializable' in value || 'lg_name' in value;
 }
 

@@ -122,7 +122,7 @@ export class ErrorClasses {
   }
 }
 
-const isError = (value: unknown): value is Error => is.isNativeError(value) || value instanceof Error;
+const isError = (value: unknown): value is Error => Error.isError(value) || value instanceof Error;
 /** Unlike `instanceof`, this recognizes the classes of other fetch implementations, and does not load that of Node. */
 const hasTag = (value: object, tag: string): boolean => Reflect.get(value, Symbol.toStringTag) === tag;
 

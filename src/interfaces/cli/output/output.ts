@@ -2,7 +2,7 @@
 // Notes, progress and errors go to stderr. Colours are used only on terminals.
 
 import { writeSync } from 'node:fs';
-import colors from 'picocolors';
+import { styleText } from 'node:util';
 import { unicodeEscape } from '../../../base/json/text.js';
 import { isShuttingDown } from '../../../base/process/signals.js';
 import { redactPayload } from '../../../base/telemetry/redact.js';
@@ -145,9 +145,23 @@ export function printableJson(value: unknown, indent?: number): string {
   return (JSON.stringify(value, undefined, indent) ?? 'null').replace(CONTROLS, unicodeEscape);
 }
 
-const allowed = process.env.NO_COLOR === undefined || process.env.NO_COLOR === '';
-export const paint = colors.createColors(allowed && process.stdout.isTTY === true);
-export const paintErr = colors.createColors(allowed && process.stderr.isTTY === true);
+function paintFor(stream: NodeJS.WriteStream) {
+  const isColorSupported = !process.env.NO_COLOR && stream.isTTY === true;
+  const style = (format: Parameters<typeof styleText>[0]) => (text: string) =>
+    isColorSupported ? styleText(format, text, { validateStream: false }) : text;
+  return {
+    isColorSupported,
+    bold: style('bold'),
+    dim: style('dim'),
+    red: style('red'),
+    green: style('green'),
+    yellow: style('yellow'),
+    cyan: style('cyan'),
+  };
+}
+
+export const paint = paintFor(process.stdout);
+export const paintErr = paintFor(process.stderr);
 
 /** Colours a state: green is good, red is bad, yellow needs attention or waits, cyan is in progress. */
 export function painted(state: string): string {
