@@ -23,7 +23,7 @@ async function skewedClient(byMs: number): Promise<Client> {
   return new Client(instance, () => instance.close());
 }
 
-type Times = Pick<SubmitOptions, 'delayMs' | 'deadlineMs'>;
+type Times = { readonly delayMs?: number; readonly deadlineMs?: number };
 const WAYS: Record<string, (client: Client, key: string, times: Times, earlier: string) => Promise<string>> = {
   'a task': async (client, idempotencyKey, times) => (await client.submit('job', {}, { idempotencyKey, ...times })).id,
   'a task that joins a run': async (client, idempotencyKey, times, earlier) =>
