@@ -1,5 +1,5 @@
-// Makes growth a decision: the size of src/ with the samples, that of the kernel, and the number of task fields stay
-// within size-limits.json. Run directly, it prints the current numbers.
+// Makes growth a decision: the size of src/ with the samples, that of the kernel, the number of task fields, and what
+// users have to learn stay within size-limits.json. Run directly, it prints the current numbers.
 const { join } = require('node:path');
 const { parse } = require('@babel/parser');
 const { openTree } = require('./tree.cjs');
@@ -65,30 +65,50 @@ function countTaskFields(tree) {
   return count(fields);
 }
 
-function measure(tree) {
-  return {
-    codeTokens: ['src', 'samples/src']
-      .flatMap((folder) => tree.files(folder, /\.(tsx?|lua)$/))
-      .reduce((sum, path) => sum + countTokens(tree, path), 0),
-    kernelTokens: tree
-      .files('src', /\.(ts|lua)$/)
-      .filter((path) => path.startsWith(KERNEL))
-      .reduce((sum, path) => sum + countTokens(tree, path), 0),
-    taskFields: countTaskFields(tree),
-  };
+/** The names that the entry points export, whether values or types. */
+function countExports(tree) {
+  const sourceOf = (types) => (types.default ?? types).replace('./dist/', 'src/').replace('.d.ts', '.ts');
+  return Object.values(JSON.parse(tree.read('package.json')).exports)
+    .flatMap(({ types }) => (types === undefined ? [] : parseTypeScript(tree, sourceOf(types)).program.body))
+    .filter(({ type }) => type === 'ExportNamedDeclaration')
+    .reduce((sum, { specifiers, declaration }) => sum + (declaration ? 1 : specifiers.length), 0);
 }
 
+const sumTokens = (tree, paths) => paths.reduce((sum, path) => sum + countTokens(tree, path), 0);
+
+/** Counts the entries of a generated reference, which tests keep equal to the source. The lint thus needs no build. */
+const entriesOf = (page, entry) => (tree) => tree.read(page).match(entry)?.length ?? 0;
+
+const MEASURES = {
+  codeTokens: (tree) =>
+    sumTokens(
+      tree,
+      ['src', 'samples/src'].flatMap((folder) => tree.files(folder, /\.(tsx?|lua)$/)),
+    ),
+  kernelTokens: (tree) =>
+    sumTokens(
+      tree,
+      tree.files('src', /\.(ts|lua)$/).filter((path) => path.startsWith(KERNEL)),
+    ),
+  taskFields: countTaskFields,
+  commands: entriesOf('docs/reference/cli.md', /^### `muster /gm),
+  settings: entriesOf('docs/reference/settings.md', /^\| `[A-Z]/gm),
+  errorCodes: entriesOf('docs/errors.md', /^\| <a id=/gm),
+  exports: countExports,
+};
+
 module.exports = function lintSize(tree) {
-  const limits = JSON.parse(tree.read(LIMITS));
   return {
     [`The source must stay within the limits of ${LIMITS}. Raising a limit needs a reason, in that file and in its commit`]:
-      Object.entries(measure(tree)).flatMap(([name, count]) => {
-        const { limit, reason } = limits[name];
+      Object.entries(JSON.parse(tree.read(LIMITS))).flatMap(([name, { limit, reason }]) => {
         if (!reason) return [`${name}: the limit has no reason`];
+        const count = MEASURES[name](tree);
         return count <= limit ? [] : [`${name}: ${count} exceeds the limit of ${limit}`];
       }),
   };
 };
-module.exports.measure = measure;
 
-if (require.main === module) console.log(measure(openTree(join(__dirname, '../..'))));
+if (require.main === module) {
+  const tree = openTree(join(__dirname, '../..'));
+  for (const [name, measure] of Object.entries(MEASURES)) console.log(`${name}: ${measure(tree)}`);
+}

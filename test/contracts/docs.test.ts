@@ -25,6 +25,43 @@ const escaped = (text: string): string => text.replaceAll('|', '\\|');
 
 // ---------------------------------------------------------------- settings, errors, keys, events
 
+const COMMON_SETTINGS = [
+  'AMQP_URL',
+  'REDIS_URL',
+  'MUSTER_POSTGRES_URL',
+  'MUSTER_BLOBS',
+  'MUSTER_PREFIX',
+  'MUSTER_RELEASE',
+  'MUSTER_RETENTION_MS',
+  'MUSTER_DRAIN_MS',
+  'MUSTER_METRICS_PORT',
+  'MUSTER_LOG_LEVEL',
+];
+const COMMON_ERRORS = [
+  'INVALID_INPUT',
+  'TASK_DEAD',
+  'TASK_CANCELLED',
+  'WAIT_TIMEOUT',
+  'TASK_NOT_FOUND',
+  'STEP_FAILED',
+  'IDEMPOTENCY_CONFLICT',
+  'BUDGET_SPENT',
+  'BROKER_UNAVAILABLE',
+  'STORE_UNAVAILABLE',
+];
+
+/** Two tables of `rows`, which are keyed by name. The first has those that most users need. */
+function commonFirst(subject: string, common: readonly string[], head: string[], rows: Map<string, string[]>): string {
+  expect(common.filter((name) => !rows.has(name))).toEqual([]);
+  const others = [...rows.keys()].filter((name) => !common.includes(name));
+  const section = (title: string, names: readonly string[]): string =>
+    `### ${title} ${subject}\n\n${table(
+      head,
+      names.map((name) => rows.get(name)!),
+    )}`;
+  return `${section('Common', common)}\n${section('Other', others)}`;
+}
+
 it('docs/reference/settings.md lists every setting with its default', () => {
   const { properties } = z.toJSONSchema(settings, { io: 'output' }) as {
     properties: Record<string, Record<string, unknown>>;
@@ -34,13 +71,13 @@ it('docs/reference/settings.md lists every setting with its default', () => {
     if (setting.type === 'integer' || setting.type === 'number') return `${setting.minimum} to ${setting.maximum}`;
     return typeof setting.pattern === 'string' ? `\`${escaped(setting.pattern)}\`` : 'string';
   };
-  const rows = Object.entries(properties).map(([name, setting]) => [
-    `\`${name}\``,
-    kind(setting),
-    setting.default === undefined || setting.default === '' ? '' : `\`${setting.default}\``,
-    String(setting.description),
-  ]);
-  generated('docs/reference/settings.md', 'settings', table(['Variable', 'Values', 'Default', 'Description'], rows));
+  const rows = new Map<string, string[]>();
+  for (const [name, setting] of Object.entries(properties)) {
+    const preset = setting.default === undefined || setting.default === '' ? '' : `\`${setting.default}\``;
+    rows.set(name, [`\`${name}\``, kind(setting), preset, String(setting.description)]);
+  }
+  const head = ['Variable', 'Values', 'Default', 'Description'];
+  generated('docs/reference/settings.md', 'settings', commonFirst('settings', COMMON_SETTINGS, head, rows));
 });
 
 it('docs mention no unknown setting', () => {
@@ -62,20 +99,21 @@ it('docs mention no unknown setting', () => {
 
 it('docs/errors.md lists every error with its traits and messages', () => {
   const source = sources('errors.ts');
+  // The usual message comes first, if there are several.
   const words = (code: string): string => {
-    const at = source.indexOf(`'${code}'`);
-    // The usual message comes first, if there are several.
-    const [, plain, template = plain!] = /=>(?:\s*'([^']*)',|[^`]*`([^`]*)`)/.exec(source.slice(at))!;
+    const definition = source.slice(source.search(new RegExp(`defineError\\(\\s*'${code}'`)));
+    const [, plain, parameter, template = plain ?? `\${${parameter}}`] =
+      /=>(?:\s*'([^']*)',| (\w+)\);|[^`]*`([^`]*)`)/.exec(definition)!;
     return escaped(template.replace(/\$\{([^}]*)\}/g, (_, inner: string) => `{${inner.replace(/\.join\(.*/, '')}}`));
   };
-  const rows = [...errorTable].map(([code, { status, retryable }]) => [
-    // An anchor, which the `type` of an HTTP problem response links to.
-    `<a id="${code.toLowerCase()}"></a>\`${code}\``,
-    String(status),
-    retryable ? 'yes' : 'no',
-    words(code),
-  ]);
-  generated('docs/errors.md', 'errors', table(['Code', 'HTTP', 'Retryable', 'Message'], rows));
+  const rows = new Map<string, string[]>();
+  for (const [code, { status, retryable }] of errorTable) {
+    // The `type` of an HTTP problem response links to the anchor.
+    const anchored = `<a id="${code.toLowerCase()}"></a>\`${code}\``;
+    rows.set(code, [anchored, String(status), retryable ? 'yes' : 'no', words(code)]);
+  }
+  const head = ['Code', 'HTTP', 'Retryable', 'Message'];
+  generated('docs/errors.md', 'errors', commonFirst('errors', COMMON_ERRORS, head, rows));
 });
 
 it('docs/errors.md explains every reason', () => {

@@ -163,6 +163,26 @@ describe('the limits on size', () => {
     expect(exceeded(name, text, tokens - 1)).toHaveLength(1);
   });
 
+  it.each<[string, Record<string, string>]>([
+    [
+      'commands',
+      { 'docs/reference/cli.md': '## Commands\n### `muster up`\nSee `muster a`.\n### `muster task why <id>`' },
+    ],
+    ['settings', { 'docs/reference/settings.md': '| Variable |\n| `AMQP_URL` | `A` |\n| `MUSTER_PREFIX` | |' }],
+    ['errorCodes', { 'docs/errors.md': '| <a id="a"></a>`A` |\n| <a id="b"></a>`B` |\n| `reason` |' }],
+    [
+      'exports',
+      {
+        'package.json': '{"exports": {".": {"types": "./dist/index.d.ts"}, "./package.json": "./package.json"}}',
+        'src/index.ts': "import { a } from './a.js';\nexport type { B } from './b.js';\nexport function c() {}",
+      },
+    ],
+  ])('counts the %s', (name, sources) => {
+    const limits = JSON.stringify({ [name]: { limit: 1, reason: 'a' } });
+    const read = (path: string) => (path.endsWith('size-limits.json') ? limits : sources[path]);
+    expect(Object.values(lintSize({ read })).flat()).toEqual([`${name}: 2 exceeds the limit of 1`]);
+  });
+
   it('refuses a limit without a reason', () => {
     expect(exceeded('a.ts', '', 0, '')).toEqual(['codeTokens: the limit has no reason']);
   });

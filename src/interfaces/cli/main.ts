@@ -58,8 +58,9 @@ import { Output, write } from './output/output.js';
 import { Command } from './program/command.js';
 import { EXITS, exitOf } from './program/exits.js';
 import { registerOperationCommands } from './program/operation-commands.js';
+import { shortenHelp } from './program/short-help.js';
 
-/** The headings of `muster --help`, and the functions that register their commands, in order. Add new commands here. */
+/** The headings of `muster --help --all`, and the functions that register their commands, in order. Add new ones here. */
 const HELP_GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
   Start: [registerInit, registerUp, registerDemo],
   Work: [registerSubmit, registerAsk, registerRun, registerRequest, registerSchedules, registerTriggers],
@@ -127,6 +128,7 @@ export function createProgram(words?: readonly string[]): Command {
     for (const register of registrations) register(program);
   }
   registerOperationCommands(program, words);
+  if (!words?.includes('--all')) shortenHelp(program);
   program.addHelpText(
     'after',
     '\nCommands connect to the servers in AMQP_URL and REDIS_URL, or to those of a `muster up` in this folder or a parent.',

@@ -173,12 +173,12 @@ const WHY_FIXED: Readonly<Record<string, string>> = {
   completed_run: 'the run has completed',
   replaced_run: 'the run was replaced. Change the priority of the newer run',
 };
+const cause = (state: string): string => WHY_FIXED[state] ?? `it is ${state}. Submit a new task with that priority`;
 /** `why`: the state of the task or run. */
 export const PriorityFixed = defineError(
   'PRIORITY_FIXED',
   { status: 409, retryable: false },
-  (id: string, why: string) =>
-    `The priority of '${id}' cannot be changed: ${WHY_FIXED[why] ?? `it is ${why}. Submit a new task with that priority`}.`,
+  (id: string, why: string) => `The priority of '${id}' cannot be changed: ${cause(why)}.`,
 );
 
 export const TooManyDescendants = defineError(
