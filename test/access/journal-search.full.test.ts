@@ -113,7 +113,7 @@ it('works from the CLI, and omits joins and departures by default', async () => 
     expect(await actors('--since', '2999-01-01T00:00:00Z')).toEqual([]);
     const wrong = await muster(['journal', '--of', 'everybody'], env);
     expect(wrong.code).toBe(2);
-    expect(wrong.err).toContain("--of is not valid: 'everybody' is not valid; use one of operators, agents, all");
+    expect(wrong.err).toContain("--of is not valid: 'everybody' is not one of operators, agents, all");
   } finally {
     await w.close();
   }

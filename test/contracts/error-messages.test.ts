@@ -5,6 +5,7 @@ import { errorTable } from '../../src/app/catalog.js';
 import type { MusterError } from '../../src/base/errors/muster-error.js';
 import { redactText } from '../../src/base/telemetry/redact.js';
 import { withoutReassurance } from '../../src/core/queue/attempt/begun-work.js';
+import { capability } from '../../src/core/worker/capability.js';
 
 const src = path.resolve(__dirname, '../../src');
 type Definition = (...args: unknown[]) => MusterError;
@@ -28,6 +29,14 @@ const errors = (readdirSync(src, { recursive: true }) as string[])
 
 it('the samples cover every code', () => {
   expect([...errorTable.keys()].filter((code) => !errors.some((error) => error.code === code))).toEqual([]);
+});
+
+it('a misspelled option is named, without advice to send anything', () => {
+  expect(() => capability('greet', { timeoutMS: 1 } as never)).toThrow(
+    new Error(
+      "An option of capability() is not valid: unknown 'timeoutMS' (did you mean 'timeoutMs'?). Nothing was done.",
+    ),
+  );
 });
 
 it('redaction leaves every message intact', () => {

@@ -18,7 +18,7 @@ it.each([
 });
 
 it('lists the known names if none is close', () => {
-  expect(unknownName('input', ['key', 'parameters'])).toBe("unknown 'input'; known are key, parameters");
+  expect(unknownName('input', ['key', 'parameters'])).toBe("unknown 'input'; the known names are key, parameters");
 });
 
 describe('[describe] a timestamp', () => {

@@ -107,6 +107,6 @@ function notMade(place: string, cause: unknown): ReferenceFailure {
 }
 
 function invalidInput(problem: string): MusterError {
-  const message = `The input is not valid: ${problem}. Nothing was done with it; correct it and send it again.`;
+  const message = `The input is not valid: ${problem}. Nothing was done.`;
   return new MusterError('INVALID_INPUT', errorTable.get('INVALID_INPUT')!, message);
 }

@@ -136,7 +136,7 @@ export function configOf({ settings: given = {}, signals, defaults }: ConnectOpt
   const own = Object.fromEntries(Object.entries(given).filter(([name, value]) => value !== process.env[name]));
   // A whole Config may be given, which also has these fields.
   const derived = { source: true, file: true, stated: true };
-  checkOptions<object>('connect: settings', own, {
+  checkOptions<object>('the settings', own, {
     ...settings.shape,
     ...derived,
     MUSTER_AMQP_URL: true,

@@ -24,7 +24,7 @@ function check(name: keyof Hooks, value: unknown, isValid: boolean, expected: st
 
 /** `middleware` is never empty. */
 export function readHooks(hooks: Hooks = {}) {
-  checkOptions('hooks', hooks, { middleware: true, logger: true, metrics: true });
+  checkOptions('the hooks', hooks, { middleware: true, logger: true, metrics: true });
   const { middleware, logger, metrics } = hooks;
   const chain = [middleware].flat().filter((one) => one !== undefined);
   for (const one of chain) check('middleware', one, typeof one === 'function', 'a function');

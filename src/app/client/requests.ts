@@ -52,7 +52,7 @@ export async function gather(scope: Scope, targets: readonly string[] | 'all', {
   scope.checkOpen();
   checkOptions('gather', options, REQUEST_OPTIONS);
   if (targets !== 'all' && !Array.isArray(targets as unknown))
-    throw InvalidInput('The targets', "they must be a list, or 'all'");
+    throw InvalidInput('The first argument of gather()', "it must be a list, or 'all'");
   if (scope.caller.mark) await checkGuard(scope, action, scope.caller.mark);
   const registry = await scope.instance.agents();
   const { candidates, named } = gatheredFor(registry, targets, action);

@@ -48,12 +48,12 @@ const TIMED_OUT = Symbol('the time limit is over');
 function read(options: WaitOptions | AbortSignal | undefined): PlainTimes<WaitOptions> {
   if (options === undefined) return {};
   if (typeof options === 'object' && options !== null && 'aborted' in options) return { signal: options };
-  checkOptions('result and outcome', options, WAIT_OPTIONS);
+  checkOptions('the wait', options, WAIT_OPTIONS);
   const { timeoutMs, signal } = plainTimes(options);
   if (timeoutMs !== undefined && !(typeof timeoutMs === 'number' && timeoutMs >= 0))
-    throw InvalidInput('The wait option', 'timeoutMs must be a number of milliseconds, such as 5000');
+    throw InvalidInput('An option of the wait', 'timeoutMs must be a number of milliseconds, such as 5000');
   if (signal !== undefined && !(typeof signal === 'object' && signal !== null && 'aborted' in signal))
-    throw InvalidInput('The wait option', 'signal must be an AbortSignal, such as AbortSignal.timeout(5000)');
+    throw InvalidInput('An option of the wait', 'signal must be an AbortSignal, such as AbortSignal.timeout(5000)');
   return { timeoutMs, signal };
 }
 

@@ -57,7 +57,11 @@ export function plannerWorkflow(options: PlannerOptions) {
     learnFromComments: true,
   });
   validate(z.int().min(1).optional(), options.maxOutputTokens, 'The maxOutputTokens of the planner');
-  const permitted = validate(z.array(name).optional(), options.capabilities, 'The capabilities of the planner');
+  const permitted = validate(
+    z.array(name).optional(),
+    options.capabilities,
+    "The option 'capabilities' of the planner",
+  );
   const code = (rules: Rules) => (input: PlanRequest, flow: Flow) =>
     new Request(input, flow, askerOf(flow, options), permitted, rules).run(options.learnFromComments);
   return workflow(contract, code(RULES), { version: '2', previous: [workflow(contract, code(VERSION_1))] });

@@ -2,12 +2,11 @@
 // others.
 import { defineError } from './muster-error.js';
 
-/** Dead-letter fingerprints hash this message, so rewording it splits existing groups. */
+/** `what` is singular. attempt/begun-work.ts and the fingerprints of dead letters depend on the wording. */
 export const InvalidInput = defineError(
   'INVALID_INPUT',
   { status: 422, retryable: false },
-  (what: string, problems: string) =>
-    `${what} is not valid: ${problems}. Nothing was done with it; correct it and send it again.`,
+  (what: string, problems: string) => `${what} is not valid: ${problems}. Nothing was done.`,
 );
 export const InvalidConfig = defineError(
   'INVALID_CONFIG',
@@ -28,5 +27,5 @@ export const NotSupported = defineError(
 export const Closed = defineError(
   'CLOSED',
   { status: 503, retryable: false },
-  (what: string) => `${what} is closed. Nothing was sent; connect again.`,
+  (what: string) => `${what} is closed. Connect again; a call that had already begun may have had an effect.`,
 );

@@ -30,7 +30,7 @@ export function unknownName(word: string, known: readonly string[], alternatives
   const meant = closest(word, known);
   const shown = `unknown '${word.length > 40 ? `${word.slice(0, 40)}...` : word}'`;
   if (meant !== undefined) return `${shown} (did you mean '${meant}'?)`;
-  return known.length === 0 || known.length > 30 ? shown : `${shown}; known are ${known.join(', ')}`;
+  return known.length === 0 || known.length > 30 ? shown : `${shown}; the known names are ${known.join(', ')}`;
 }
 
 const normalized = (word: string): string => word.toLowerCase().replace(/[^a-z0-9]/g, '');

@@ -6,7 +6,10 @@ import { type Alternatives, unknownName } from './closest.js';
 /** Every field of T, so that the compiler reports a missing one. */
 export type NamesOf<T> = Readonly<Record<keyof T, true>>;
 
-/** Throws INVALID_INPUT for an unknown name, and names the nearest one. `of` is the function that takes the options. */
+/**
+ * Throws INVALID_INPUT for an unknown name, and names the nearest one. `of` is the function that takes the options,
+ * or else a phrase with a space.
+ */
 export function checkOptions<T extends object>(
   of: string,
   given: T,
@@ -14,14 +17,22 @@ export function checkOptions<T extends object>(
   alternatives?: Alternatives,
 ): void {
   if (typeof given !== 'object' || given === null || Array.isArray(given))
-    throw InvalidInput(`The options of ${of}`, `they must be an object such as { ${Object.keys(names)[0]}: ... }`);
+    throw InvalidInput(
+      `The argument of ${called(of)}`,
+      `the options must be an object, such as { ${Object.keys(names)[0]}: ... }`,
+    );
   const unknown: string[] = [];
   for (const name in given) if (!Object.hasOwn(names, name) && given[name] !== undefined) unknown.push(name);
   if (unknown.length === 0) return;
   if (unknown.includes('transaction')) refuseTransaction(of, given);
   const known = Object.keys(names);
-  throw InvalidInput(`The options of ${of}`, unknown.map((name) => unknownName(name, known, alternatives)).join('; '));
+  throw InvalidInput(
+    `An option of ${called(of)}`,
+    unknown.map((name) => unknownName(name, known, alternatives)).join('; '),
+  );
 }
+
+const called = (of: string): string => (of.includes(' ') ? of : `${of}()`);
 
 /** The filters that tell the work of one user or tenant from that of another. */
 const OWNER_FILTERS = [
@@ -43,7 +54,7 @@ export function checkFilter(of: string, filter: object): void {
   const unset = OWNER_FILTERS.find((name) => name in Object(filter) && Reflect.get(filter, name) === undefined);
   if (unset !== undefined)
     throw InvalidInput(
-      `The filter of ${of}`,
+      `The filter of ${called(of)}`,
       `'${unset}' is undefined; give it a value, or omit it to match everything`,
     );
 }

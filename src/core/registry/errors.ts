@@ -17,5 +17,5 @@ export const CapabilityPaused = defineError(
   'CAPABILITY_PAUSED',
   { status: 503, retryable: true, exit: 'failed' },
   (capability: string) =>
-    `Capability '${capability}' is paused, so the task was not begun. It is tried again; 'muster queue resume ${capability}' lets it go on.`,
+    `Capability '${capability}' is paused, so the task has not started. It starts after 'muster queue resume ${capability}'.`,
 );

@@ -233,7 +233,7 @@ export function toSpec(capability: string, input: unknown, options: SubmitOption
   if (named.length === 0) return checked;
   for (const { key } of named) refusePromise(`The dependency '${key}'`, options.dependencies![key]);
   if (options.after?.length) throw InvalidInput('The task', "it has both 'after' and 'dependencies': use one of them");
-  const results_of = validate(taskMessage.shape.results_of, named, 'The dependencies');
+  const results_of = validate(taskMessage.shape.results_of, named, "The option 'dependencies'");
   return Object.assign(checked, { results_of });
 }
 

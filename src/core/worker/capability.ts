@@ -106,7 +106,7 @@ export function capability<
   if (options.breaker !== undefined && options.breaker !== false)
     validate(capabilityBreaker, defined.breaker, `The breaker of '${name}'`);
   validate(untrustedOption.optional(), options.untrusted, `The option 'untrusted' of '${name}'`);
-  validate(limitKeys.optional(), options.limits, `The limits of '${name}'`);
+  validate(limitKeys.optional(), options.limits, `The option 'limits' of '${name}'`);
   validate(expirationMs.optional(), defined.expirationMs, `The option 'expirationMs' of '${name}'`);
   validate(routeBy.optional(), options.routeBy, `The option 'routeBy' of '${name}'`);
   labelFieldsOf(name, options);

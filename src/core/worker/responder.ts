@@ -26,6 +26,7 @@ import { ACCEPTS_PACKS, RESPONSE_PACKS } from '../messaging/requests/response-pa
 import { sendReply } from '../messaging/requests/send-reply.js';
 import { RequestSlots, type Waiter } from '../messaging/requests/slots.js';
 import { EXPIRED, type Terms, termsIn } from '../messaging/requests/terms.js';
+import { withoutReassurance } from '../queue/attempt/begun-work.js';
 import { serveSpan } from '../spans.js';
 import type { Offer } from './capability.js';
 import { RequestContext, type RequestContextDeps } from './request-context.js';
@@ -214,7 +215,7 @@ export class Responder {
         (await runAs(context.work, () => throughMiddleware(middleware, describe, invoke, interruption))) ?? null;
       return { status: 'success', result: result as ResponseEvent['result'] };
     } catch (error) {
-      const record = { ...withoutStack(redactError(errorRecord(error))) };
+      const record = { ...withoutStack(withoutReassurance(redactError(errorRecord(error)))) };
       const outcome = { status: context.aborted ? 'timeout' : 'error', error: record } as const;
       if (terms.attempt === undefined) return outcome;
       const { retryable, retryAfterMs } = adviceOf(error, this.#deps.clock.now());

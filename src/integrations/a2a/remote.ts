@@ -48,7 +48,7 @@ const ownOptions = z.object({
  * unusable, but not if the remote agent is unavailable.
  */
 export async function remote(url: string, options: RemoteOptions): Promise<readonly Offer[]> {
-  const own = validate(ownOptions, plainTimes(options), 'The options of remote()');
+  const own = validate(ownOptions, plainTimes(options), 'An option of remote()');
   const { as, token_env, inputModes, price, pollMs: _, outageMs: __, settings, ...rest } = options;
   if (!URL.canParse(url) || !/^https?:$/.test(new URL(url).protocol))
     throw InvalidInput('The URL of the remote agent', 'it is not an http or https URL');

@@ -117,14 +117,14 @@ const entriesOf = (models: Models): ModelEntry[] =>
 
 /** Checks the arguments of ai.model(), and returns the models that a call may use, in order. */
 export function modelsOf(models: Models, options: CallOptions): readonly Model[] {
-  validate(callOptions, { ...plainTimes(options), cache: plainTimes(options.cache) }, 'The options of ai.model');
+  validate(callOptions, { ...plainTimes(options), cache: plainTimes(options.cache) }, 'An option of ai.model()');
   const entries = entriesOf(models);
   if (entries.length === 0 || entries.length > MAX_MODELS)
     throw InvalidInput('The list of models', `it has ${entries.length} entries; give 1 to ${MAX_MODELS}`);
   for (const entry of entries) {
     const names = { model: true, complexity: true, limit: true, breaker: true, timeoutMs: true } as const;
     checkOptions('a model in a list', entry, names);
-    validate(entryOptions, plainTimes(entry), 'The options of a model in a list');
+    validate(entryOptions, plainTimes(entry), 'An option of a model in a list');
   }
   // The SDK builds requests and reads answers in the version of the first model.
   if (new Set(entries.flatMap(({ model }) => model?.specificationVersion ?? [])).size > 1)

@@ -35,7 +35,8 @@ export function durableTools(
   const approvals = new Map<string, ToolApproval>(
     Array.isArray(approve) ? approve.map((name) => [name, {}]) : Object.entries(approve),
   );
-  for (const [name, approval] of approvals) checkOptions(`approve.${name}`, approval, { expiresMs: true, risk: true });
+  for (const [name, approval] of approvals)
+    checkOptions(`the approval of '${name}'`, approval, { expiresMs: true, risk: true });
   const set: ToolSet = { tools: { ...tools }, standInFor: (name) => wrap(steps, calls, set, name, undefined) };
   const add = (name: string, definition: Definition): void => {
     set.tools[name] = wrap(steps, calls, set, name, { ...definition, approval: approvals.get(name) });

@@ -56,7 +56,7 @@ export function codingAgent(
   name: string,
   options: CodingAgentOptions,
 ): Workflow<CodingInput, CodingResult, CodingRequest> {
-  const program = validate(allOptions, plainTimes(options), `The options of the coding agent ${show(name)}`);
+  const program = validate(allOptions, plainTimes(options), `An option of the coding agent ${show(name)}`);
   const others = Object.entries(options).filter(([key]) => Object.hasOwn(passedOn, key));
   const { version, previous, errors, strict, ...ofCapability }: Partial<CodingAgentOptions> =
     Object.fromEntries(others);

@@ -53,7 +53,7 @@ const idOf = (ref: Ref): string => (typeof ref === 'string' ? ref : ref?.id);
 function pathOf(kind: 'tasks' | 'runs' | 'workflows' | 'topics', ref: Ref, rest = ''): string {
   refusePromise('The id', ref);
   const id = idOf(ref);
-  if (typeof id !== 'string' || /^\.*$/.test(id)) throw InvalidInput('The id', `'${id}' names nothing`);
+  if (typeof id !== 'string' || /^\.*$/.test(id)) throw InvalidInput('The id', `'${id}' is not an id`);
   return `/${kind}/${encodeURIComponent(id)}${rest}`;
 }
 
@@ -169,10 +169,10 @@ export class HttpClient implements AsyncDisposable {
     given: WaitOptions | AbortSignal = {},
   ): Promise<T> {
     const options: WaitOptions = 'aborted' in Object(given) ? { signal: given as AbortSignal } : (given as WaitOptions);
-    checkOptions('result and outcome', options, { timeoutMs: true, signal: true });
+    checkOptions('the wait', options, { timeoutMs: true, signal: true });
     const { timeoutMs, signal } = plainTimes(options);
     if (timeoutMs !== undefined && !(typeof timeoutMs === 'number' && timeoutMs >= 0))
-      throw InvalidInput('The wait option', 'timeoutMs must be a number of milliseconds, such as 5000');
+      throw InvalidInput('An option of the wait', 'timeoutMs must be a number of milliseconds, such as 5000');
     const path = pathOf(kind, ref, '/result');
     const limit = limited(timeoutMs, signal);
     try {

@@ -126,7 +126,7 @@ export class Backlog {
     options: BacklogOptions = {},
     target = {},
   ) {
-    checkOptions('backlog', options, { dryRun: true, limit: true, reason: true, signal: true, onProgress: true });
+    checkOptions('the repair', options, { dryRun: true, limit: true, reason: true, signal: true, onProgress: true });
     const { dryRun: dry_run, signal, onProgress, ...rest } = options;
     return call(
       this.#client,
@@ -138,7 +138,7 @@ export class Backlog {
 }
 
 function withTypedLabels<Filter extends { readonly labels?: LabelFilter | undefined }>({ labels, ...rest }: Filter) {
-  const typed = Object.entries(validate(labelFilter.optional(), labels, 'The labels') ?? {});
+  const typed = Object.entries(validate(labelFilter.optional(), labels, 'A label') ?? {});
   const label = typed.map(([name, value]) => (value === null ? name : `${name}=${value}`));
   return { ...rest, ...(labels !== undefined && { label }) };
 }
@@ -146,7 +146,7 @@ function withTypedLabels<Filter extends { readonly labels?: LabelFilter | undefi
 /** Keeps unknown fields, so that the operation rejects a misspelled filter. */
 function toSelection(given: BacklogFilter): object {
   const filter = plainTimes(given);
-  checkFilter('backlog', filter);
+  checkFilter('the repair', filter);
   validate(listOptions, filter, 'The filter');
   const { states, assignedTo, since, until, ...rest } = withTypedLabels(filter);
   return {

@@ -103,7 +103,7 @@ export function scriptedModel(script: Script, options: ScriptedModelOptions = {}
         `it has no reply for call ${count}, whose last user message is ${show(request.text)}. Add a reply; the results of tools need one too`,
       );
     const reply = typeof given === 'string' ? { text: given } : given;
-    checkOptions('A scripted reply', reply, {
+    checkOptions('a scripted reply', reply, {
       reasoning: true,
       text: true,
       toolCalls: true,

@@ -13,7 +13,7 @@ afterAll(() => client.close());
 const mistyped: readonly [string, (client: Client) => unknown, string][] = [
   ['submit', (c) => c.submit('x', {}, { prioritty: 'P1' } as never), "unknown 'prioritty' (did you mean 'priority'?)"],
   ['submit', (c) => c.submit('x', {}, { requires_approval: true } as never), "did you mean 'requiresApproval'?"],
-  ['submit', (c) => c.submit('x', {}, 'P1' as never), 'they must be an object such as { priority: ... }'],
+  ['submit', (c) => c.submit('x', {}, 'P1' as never), 'the options must be an object, such as { priority: ... }'],
   [
     'run',
     (c) => c.run({ tasks: [{ capability: 'x', constraints: { requiresApproval: true } as never }] }),
@@ -24,7 +24,11 @@ const mistyped: readonly [string, (client: Client) => unknown, string][] = [
     (c) => c.run({ tasks: [{ capability: 'x', after: [{ task: 'a', on_fail: 'skip' }] } as never] }),
     "tasks.0.after.0: unknown 'on_fail' (did you mean 'on_failure'?)",
   ],
-  ['run', (c) => c.run({ tasks: [{ capability: 'x', input: {} } as never] }), "unknown 'input'; known are key, after,"],
+  [
+    'run',
+    (c) => c.run({ tasks: [{ capability: 'x', input: {} } as never] }),
+    "unknown 'input'; the known names are key, after,",
+  ],
   ['request', (c) => c.request('any', 'x', {}, { timeout: 5 } as never), "did you mean 'timeoutMs'?"],
   ['broadcast', (c) => c.broadcast('x', {}, { excluded: ['a'] } as never), "did you mean 'exclude'?"],
   ['gather', (c) => c.gather('all', 'x', {}, { timeoutms: 5 } as never), "did you mean 'timeoutMs'?"],
@@ -42,7 +46,11 @@ const mistyped: readonly [string, (client: Client) => unknown, string][] = [
     (c) => c.schedules.add({ name: 'a', every_ms: 1000, task: { capability: 'x', timeout: 5 } as never }),
     "task: unknown 'timeout'",
   ],
-  ['connect', () => connect({ memory: true, database: 'postgres://db' } as never), "unknown 'database'; known are"],
+  [
+    'connect',
+    () => connect({ memory: true, database: 'postgres://db' } as never),
+    "unknown 'database'; the known names are",
+  ],
   ['capability', () => capability('a', { title: 'A' } as never), "unknown 'title'"],
   ['tasks', (c) => c.tasks({ states: ['complete'] }), "did you mean 'completed'?"],
   [

@@ -85,9 +85,24 @@ it('a handler whose subtask has rejected its input names both replays', async ()
   expect(await result(id)).toBe('sent');
 });
 
-it("the application's own message is unchanged", async () => {
-  await offer(capability('mail').handle(() => Promise.reject(final('Nothing was sent'))));
-  expect((await outcome(await start('mail'))).error!.message).toBe('Nothing was sent');
+it.each(['Nothing was sent', 'No stock. Nothing was done.'])(
+  "the application's message %j is unchanged",
+  async (message) => {
+    await offer(capability('mail').handle(() => Promise.reject(final(message))));
+    expect((await outcome(await start('mail'))).error!.message).toBe(message);
+  },
+);
+
+it('a request does not claim that its handler has done nothing', async () => {
+  await offer(capability('order', { output: z.string() }).handle(() => 7 as never));
+  const error = await world.until(world.client.request('any', 'order')).catch(String);
+  expect(error).toContain('returned is not valid');
+  expect(error).not.toMatch(REASSURANCE);
+});
+
+it('an invalid input keeps the fingerprint that version 0.7 gave it', () => {
+  const earlier = 'The input is not valid: usd is missing. Nothing was done with it; correct it and send it again.';
+  expect(normalizeMessage(InvalidInput('The input', 'usd is missing').message)).toBe(normalizeMessage(earlier));
 });
 
 it.each([

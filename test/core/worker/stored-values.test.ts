@@ -98,7 +98,7 @@ it('refuses an unknown option of a step before the step runs', async () => {
   const charge = jest.fn();
   await offer(workflow('trip', (_, flow) => flow.step('charge', charge, { compensate: charge } as never)));
   const { error } = await outcome(await start('trip'));
-  expect(error!.message).toContain("unknown 'compensate'; known are undo, retry");
+  expect(error!.message).toContain("unknown 'compensate'; the known names are undo, retry");
   expect(charge).not.toHaveBeenCalled();
 });
 

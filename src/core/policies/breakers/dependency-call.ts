@@ -32,7 +32,7 @@ export async function underBreaker<T>(
   const { breakers } = instance;
   const { timeoutMs, ignores, ...limits } = plainTimes(options);
   validate(nameSchema, name, "The breaker's name");
-  const rules = breakerRulesWith(breakers.rules, validate(breakerLimits, limits, `The options of breaker '${name}'`));
+  const rules = breakerRulesWith(breakers.rules, validate(breakerLimits, limits, `An option of breaker '${name}'`));
   await breakers.start();
   const circuit = breakers.circuit(name, { rules, timeoutMs });
   const calls = context?.kind === 'task' ? AttemptCalls.of(context, instance.ports.clock) : undefined;

@@ -15,7 +15,7 @@ interface Running {
 
 /** Resolves to all labels of the task. Rejects with INVALID_INPUT or LEASE_LOST. */
 export function addLabels(tasks: Store, attempt: Running, labels: unknown, known: Labeled = {}): Promise<Labeled> {
-  return store(tasks, attempt, Object.entries(validate(addedByHandler, labels, 'The labels')), known, checkAdded);
+  return store(tasks, attempt, Object.entries(validate(addedByHandler, labels, 'A label')), known, checkAdded);
 }
 
 /** For a task that was stored before its capability declared the fields, or whose input has changed since. */

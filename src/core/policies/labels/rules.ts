@@ -39,5 +39,8 @@ export function checkAdded(task: Labeled, entries: readonly LabelEntry[]): void 
         `the task was submitted with the value ${show(task.labels![name])}, which cannot be changed; use another label name`,
       );
   if (withLabels(task, changesTo(task, entries)).added_labels!.length > MAX_LABELS)
-    throw InvalidInput('The labels', `at most ${MAX_LABELS} labels can be added to a task, including inherited ones`);
+    throw InvalidInput(
+      'The number of labels',
+      `at most ${MAX_LABELS} labels can be added to a task, including inherited ones`,
+    );
 }

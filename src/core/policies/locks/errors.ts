@@ -18,7 +18,7 @@ export const LockLost = defineError(
   'LOCK_LOST',
   { status: 409, retryable: true },
   (lock: string, why: string) =>
-    `Lock '${lock}' was lost: ${why}. Others may have it now; stop what you do under it, and ask for it again.`,
+    `Lock '${lock}' was lost: ${why}. Another holder may have it now; stop the work that it protects, and acquire it again.`,
 );
 export const LockNotFound = defineError(
   'LOCK_NOT_FOUND',

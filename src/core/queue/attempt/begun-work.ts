@@ -1,5 +1,5 @@
-// The error of a refused call says that nothing was done, and often asks the caller to send it again. If a handler lets
-// that error propagate, it becomes the error of a task that may have charged a card.
+// The error of a refused call says that nothing was done. If a handler lets that error propagate, it becomes the error of
+// a task that may have charged a card.
 //
 // Invariant: once a task has begun, its stored errors claim no more than that one call had no effect. settleAttempt()
 // enforces this for every kind of agent.
@@ -10,7 +10,8 @@ import type { ErrorRecord } from '../../../base/errors/record.js';
 import type { Verdict } from './store.js';
 
 const MAX_MESSAGE = 2000;
-const SEND_AGAIN = / Nothing was done(?: with it)?; correct it and send it again\./g;
+/** The last sentence of UNREADABLE_REQUEST, and of INVALID_INPUT in this version and in earlier ones. */
+const NOTHING_DONE = / Nothing was done(?:(?: with it)?; correct it and send it again\.|\.(?<= is not valid: .*))/gs;
 const NOTHING_WAS = /\b([Nn])othing was (?:added|changed|done|released|sent|started|stored|submitted|written)\b/g;
 
 /** The property of a thrown error with a sentence to add if its retries end in the death of the task. */
@@ -31,7 +32,7 @@ const isFromMuster = ({ code, cause, errors = [] }: ErrorRecord): boolean =>
 export function withoutReassurance(error: ErrorRecord): ErrorRecord {
   const { message, stack, cause, errors } = error;
   const reworded = (text: string): string => {
-    const shorter = text.replace(SEND_AGAIN, '');
+    const shorter = text.replace(NOTHING_DONE, '');
     if (!isFromMuster(error)) return shorter;
     return shorter.replace(NOTHING_WAS, (_, initial) => `${initial === 'N' ? 'That' : 'that'} call had no effect`);
   };

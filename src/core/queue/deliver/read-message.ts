@@ -61,7 +61,7 @@ export function parseBody(message: IncomingMessage): unknown {
   if (length > MAX_BODY_BYTES)
     throw InvalidInput(
       'The message',
-      `it has ${length} bytes, and the most is ${MAX_BODY_BYTES}; submit a large run in parts`,
+      `it has ${length} bytes, and the limit is ${MAX_BODY_BYTES}; submit a large run in parts`,
     );
   return unwrapped(message).data;
 }

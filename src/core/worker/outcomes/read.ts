@@ -44,7 +44,7 @@ interface Candidate {
 /** Returns a copy. Throws INVALID_INPUT. */
 export function checkedOptions(options: OutcomeOptions = {}): OutcomeOptions {
   checkOptions('recentOutcomes', options, outcomeOptions.shape);
-  return validate(outcomeOptions, options, 'The options of recentOutcomes');
+  return validate(outcomeOptions, options, 'An option of recentOutcomes()');
 }
 
 /** Newest first. `onUntrusted` must mark the reader, and is awaited before a marked outcome is returned. */

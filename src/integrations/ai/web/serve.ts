@@ -86,7 +86,7 @@ export async function streamResponse(
   id: string,
   options: StreamResponseOptions,
 ): Promise<Response> {
-  const { after, signal, ...request } = validate(responseOptions, options, 'The options of streamResponse');
+  const { after, signal, ...request } = validate(responseOptions, options, 'An option of streamResponse()');
   const opened = await openStream(instance, id, {
     ...request,
     after: after || undefined,
@@ -117,7 +117,7 @@ export async function streamToken(
   options: StreamTokenOptions,
   scope?: Scope,
 ) {
-  const { tree, hide, expiresMs } = validate(tokenOptions, plainTimes(options), 'The options of streamToken');
+  const { tree, hide, expiresMs } = validate(tokenOptions, plainTimes(options), 'An option of streamToken()');
   const { since } = await pendingTasks.orRelayed(id, () => findSubject(ports.tasks, id, tree));
   return issueStreamToken(
     ports,

@@ -72,7 +72,7 @@ export function chatHandler(
     maxBytes: true,
   });
   const name = validate(capabilityName, typeof chat === 'string' ? chat : chat?.name, 'The chat');
-  const { hide, retentionMs, maxBytes } = validate(settings, plainTimes(options), 'The options of chatHandler');
+  const { hide, retentionMs, maxBytes } = validate(settings, plainTimes(options), 'An option of chatHandler()');
   const { authorize, client: given = sharedClient } = options;
   if (typeof authorize !== 'function')
     throw InvalidInput("The option 'authorize'", 'it is missing. Pass a function that returns { user } for a request');

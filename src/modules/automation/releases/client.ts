@@ -65,7 +65,7 @@ export class Releases {
     checkOptions('releases.promote', options, { percent: true, rollbackIf: true, capability: true });
     const { percent, rollbackIf: rule, capability } = options;
     const limits = { maxExtraFailures: true, maxDurationRatio: true, maxCostRatio: true, minRequests: true } as const;
-    if (rule !== undefined) checkOptions('rollbackIf', rule, limits);
+    if (rule !== undefined) checkOptions("the rule 'rollbackIf'", rule, limits);
     const rollback_if = rule && {
       max_extra_failures: rule.maxExtraFailures,
       max_duration_ratio: rule.maxDurationRatio,

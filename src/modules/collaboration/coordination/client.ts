@@ -61,7 +61,7 @@ export class Coordination {
   async split(capability: string, inputs: readonly unknown[], options: SplitOptions = {}): Promise<Split> {
     checkOptions('coordination.split', options, { join: true, input: true, onFailure: true });
     if (!Array.isArray(inputs) || inputs.length === 0 || inputs.length > MAX_PARTS)
-      throw InvalidInput('The inputs of split()', `they must be an array of 1 to ${MAX_PARTS} items`);
+      throw InvalidInput('The argument of split()', `the inputs must be an array of 1 to ${MAX_PARTS} items`);
     const { join, input = {}, onFailure = 'fail' } = options;
     const parts = inputs.map((parameters, i) => ({ key: `part-${i + 1}`, capability, parameters }));
     const joining = { key: 'join', capability: join, parameters: input, after: parts.map(({ key }) => key) };

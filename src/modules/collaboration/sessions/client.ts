@@ -211,7 +211,7 @@ export class Sessions {
 
   #checkedPolicy(given: readonly ActionType[] | undefined): readonly ActionType[] | undefined {
     if (given === undefined) return undefined;
-    const types = validate(contract.policy, given, 'The types that need approval');
+    const types = validate(contract.policy, given, 'The list of types that need approval');
     const isPerson = !this.#deps.participant.isAgent && this.#deps.callerContext.mark === undefined;
     if (!isPerson && !contract.DEFAULT_POLICY.every((type) => types.includes(type)))
       throw Forbidden("A session in which an action other than 'query' needs no approval", 'an agent cannot start one');

@@ -41,7 +41,7 @@ export async function runOnce(
 ): Promise<unknown> {
   const { key } = name;
   if (typeof key !== 'string' || key === '' || key.length > MAX_KEY || /[\0\p{Surrogate}]/u.test(key))
-    throw InvalidInput('The key of a transaction', `it must be a text of 1 to ${MAX_KEY} characters`);
+    throw InvalidInput('The key of a transaction', `it must be a string of 1 to ${MAX_KEY} characters`);
   if (typeof work !== 'function') throw InvalidInput(`Transaction '${key}'`, 'its work must be a function');
   const keyed = new KeyedTransaction(transactionsOf(database), schemaOf(config), name);
   return decodeValue(JSON.parse(await keyed.run(work as Work)));

@@ -87,7 +87,7 @@ export class Tenants {
   async set(name: string, changes: TenantChanges): Promise<Tenant> {
     const { ports } = this.#instance;
     await requireAccess(ports, 'apiKeys', "'tenants.set'");
-    const checked = validate(tenantChanges, changes, 'The settings of the tenant');
+    const checked = validate(tenantChanges, changes, 'A setting of the tenant');
     const before = await settingsOfTenant(ports, validate(tenantName, name, 'The tenant'));
     await this.#apply(name, checked);
     await this.#journal?.('tenant.set', name, { before, after: await settingsOfTenant(ports, name) });

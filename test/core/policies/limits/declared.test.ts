@@ -103,5 +103,5 @@ it('takes the declaration from the card of an HTTP agent', async () => {
 });
 
 it('refuses an invalid declaration', () => {
-  expect(() => capability('ask', { limits: ['open ai'] })).toThrow("The limits of 'ask'");
+  expect(() => capability('ask', { limits: ['open ai'] })).toThrow("The option 'limits' of 'ask'");
 });

@@ -89,7 +89,7 @@ it('redacts and truncates errors, comments and questions', async () => {
 
 it.each([{ limit: 26 }, { limit: 0 }, { capabilities: 'work' }, { limti: 1 }, { untrusted: 'yes' }])(
   'refuses the options %j',
-  (options) => expect(read(options)).rejects.toThrow('The options of recentOutcomes'),
+  (options) => expect(read(options)).rejects.toThrow('An option of recentOutcomes()'),
 );
 
 describe.each([

@@ -23,7 +23,11 @@ const IGNORED: readonly (readonly [RegExp, string])[] = [
   // Format 1 reports PAYLOAD_TOO_LARGE without this sentence, and its dead letters belong in the same group.
   [/ Inputs and results can be larger if MUSTER_BLOBS names a blob store\./, ''],
   // A refusal is the same failure before and after its task has begun. See attempt/begun-work.ts.
-  [/( is not valid: .*?) Any finished steps stand, .*/s, '$1 Nothing was done with it; correct it and send it again.'],
+  // Stored fingerprints contain the replacement, which earlier versions wrote.
+  [
+    /( is not valid: .*?) (?:Nothing was done\.|Any finished steps stand, .*)/s,
+    '$1 Nothing was done with it; correct it and send it again.',
+  ],
   [/ Any finished steps stand, .*/s, ''],
   [/\.? (?:A replay gets|Retries and replays get) the recorded answer of .*/s, ''],
 ];

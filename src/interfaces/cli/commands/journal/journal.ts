@@ -48,7 +48,7 @@ export async function journal(output: Output, _: Args, options: Options): Promis
 function filterOf(options: Options): JournalFilter {
   const given = text(options, 'of') ?? 'operators';
   const of = ENTRY_SOURCES.find((source) => source === given);
-  if (of === undefined) throw InvalidInput('--of', `'${given}' is not valid; use one of ${ENTRY_SOURCES.join(', ')}`);
+  if (of === undefined) throw InvalidInput('--of', `'${given}' is not one of ${ENTRY_SOURCES.join(', ')}`);
   const readTime = (typed: string, flag: string): number => readPastTime(typed, flag, Date.now()).getTime();
   return {
     actor: text(options, 'actor'),

@@ -94,7 +94,7 @@ function readCatchUp(given: string): Pick<ScheduleSpec, 'catch_up' | 'catch_up_l
     return { catch_up: 'all', catch_up_limit: readCount(max, '--catch-up', MAX_CATCH_UP) };
   }
   if (max === undefined && (policy === 'none' || policy === 'last' || policy === 'all')) return { catch_up: policy };
-  throw InvalidInput('--catch-up', `${quote(given)} is not valid; use none, last, all, or a number such as all:20`);
+  throw InvalidInput('--catch-up', `${quote(given)} is not a rule; use none, last, all, or a number such as all:20`);
 }
 
 export async function scheduleList(output: Output, _: Args, options: Options): Promise<void> {

@@ -168,5 +168,5 @@ function retryOf(options: Options): Pick<SubmitOptions, 'retry'> {
   ];
   const set = given.filter(([, value]) => value !== undefined);
   if (set.length === 0) return {};
-  return { retry: validate(retryPolicy, Object.fromEntries(set), 'The retry options') };
+  return { retry: validate(retryPolicy, Object.fromEntries(set), 'The retry policy') };
 }
