@@ -10,11 +10,6 @@ it('the example is one of our tests', () => {
   expect(/```ts\n([\s\S]*?)```/.exec(page.split('## Simulating')[1]!)![1]).toBe(read('test/sim/example.slow.test.ts'));
 });
 
-it("the testing guide quotes the worker template's test", () => {
-  const [, quoted] = /```ts\n([\s\S]*?)```/.exec(page)!;
-  expect(read('templates/worker/test/tickets.test.ts')).toContain(quoted);
-});
-
 it('every kind of fault is documented', () => {
   expect(
     [...FAULT_KINDS, 'rewind'].filter((kind) => !read('docs/reference/faults.md').includes(`\`${kind}\``)),

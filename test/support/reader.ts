@@ -23,28 +23,16 @@ afterEach(async () => {
   for (const terminal of terminals.splice(0).reverse()) await terminal.interrupt();
 });
 
-/** Loads TypeScript in place of tsx, which this checkout does not have. */
-const TSX = {
-  'index.js': `require('node:module').register('./hooks.mjs', require('node:url').pathToFileURL(__filename));`,
-  'hooks.mjs': `import { transform } from 'esbuild';
-    export async function load(url, context, next) {
-      if (!url.endsWith('.ts')) return next(url, context);
-      const { source } = await next(url, { format: 'module' });
-      return { format: 'module', source: (await transform(String(source), { loader: 'ts' })).code };
-    }`,
-};
-
 /** Replaces `npm install`, which needs a registry. test/e2e/init.full.test.ts covers the real installation. */
 function install(project: string): void {
   const modules = join(project, 'node_modules');
-  for (const folder of ['muster', 'tsx', '.bin']) mkdirSync(join(modules, folder), { recursive: true });
+  for (const folder of ['muster', '.bin']) mkdirSync(join(modules, folder), { recursive: true });
   execFileSync('tar', ['-xzf', 'vendor/muster.tgz', '-C', 'node_modules/muster', '--strip-components=1'], {
     cwd: project,
   });
   symlinkSync('../muster/bin/muster.cjs', join(modules, '.bin/muster'));
-  for (const [name, text] of Object.entries(TSX)) writeFileSync(join(modules, 'tsx', name), text);
   const { optionalDependencies } = JSON.parse(read(root, 'package.json'));
-  for (const name of [...REQUIRED_PACKAGES, ...Object.keys(optionalDependencies), 'ai', 'esbuild']) {
+  for (const name of [...REQUIRED_PACKAGES, ...Object.keys(optionalDependencies), 'ai']) {
     mkdirSync(dirname(join(modules, name)), { recursive: true });
     symlinkSync(join(root, 'node_modules', name), join(modules, name));
   }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { readUIMessageStream, type UIMessage } from 'ai';
 import { chatHandler } from 'muster/chat';
 import { chatTransport } from 'muster/chat/browser';
@@ -9,15 +9,8 @@ import { createHelpdesk } from '../agent/support.ts';
 process.env.SHOP_FILE = ':memory:';
 
 /** Runs the agent and its route in memory, and sends one message as the page does. */
-async function ask(t: TestContext, model: ScriptedModel, user: string, text: string) {
-  const world = await ManualWorld.open();
-  const helpdesk = await createHelpdesk(model).start(world.client);
-  t.after(async () => {
-    await world.until(helpdesk.stop());
-    await world.close();
-    // Fails on a forgotten `await`.
-    assert.deepEqual(world.warnings, []);
-  });
+async function ask(world: ManualWorld, model: ScriptedModel, user: string, text: string) {
+  await createHelpdesk(model).start(world.client);
   const route = chatHandler('support', { client: world.client, authorize: () => ({ user, mayDecide: () => true }) });
   const id = 'conversation';
   const transport = chatTransport({
@@ -38,33 +31,40 @@ async function ask(t: TestContext, model: ScriptedModel, user: string, text: str
     for await (last of readUIMessageStream({ stream, terminateOnError: true }));
     return last?.parts.findLast((part) => part.type === 'text')?.text;
   }
-  return { world, answer: answer() };
+  return { answer: answer() };
 }
 
-test('a refund is paid only after its approval', async (t) => {
+test('a refund is paid only after its approval', async () => {
+  await using world = await ManualWorld.open();
   const model = scriptedModel([{ toolCalls: [{ name: 'refund', input: { order: '1001', usd: 49 } }] }, 'Refunded.']);
-  const { world, answer } = await ask(t, model, 'ann', 'My lamp is broken.');
+  const { answer } = await ask(world, model, 'ann', 'My lamp is broken.');
   const approval = await world.approval();
   assert.equal(model.requests.length, 1);
 
   await approval.approve();
   assert.equal(await world.until(answer), 'Refunded.');
   assert.deepEqual(model.requests[1]?.toolResults, [{ name: 'refund', output: { refundedUsd: 49 }, isError: false }]);
+  // Fails on a forgotten `await`.
+  assert.deepEqual(world.warnings, []);
 });
 
-test('an order is refunded only once', async (t) => {
+test('an order is refunded only once', async () => {
+  await using world = await ManualWorld.open();
   const refund = { toolCalls: [{ name: 'refund', input: { order: '1002', usd: 85 } }] };
   const model = scriptedModel([refund, refund, 'Refunded once.']);
-  const { world, answer } = await ask(t, model, 'ann', 'Refund my blanket twice.');
+  const { answer } = await ask(world, model, 'ann', 'Refund my blanket twice.');
   await (await world.approval()).approve();
   await (await world.approval()).approve();
   await world.until(answer);
   assert.match(String(model.requests[2]?.toolResults.at(-1)?.output), /has already been refunded/);
+  assert.deepEqual(world.warnings, []);
 });
 
-test("a customer cannot read another customer's order", async (t) => {
+test("a customer cannot read another customer's order", async () => {
+  await using world = await ManualWorld.open();
   const model = scriptedModel([{ toolCalls: [{ name: 'lookUpOrder', input: { order: '1001' } }] }, 'Sorry.']);
-  const { world, answer } = await ask(t, model, 'bob', 'What is in order 1001?');
+  const { answer } = await ask(world, model, 'bob', 'What is in order 1001?');
   await world.until(answer);
   assert.match(String(model.requests[1]?.toolResults[0]?.output), /You have no order 1001/);
+  assert.deepEqual(world.warnings, []);
 });

@@ -4,7 +4,7 @@ import { demoServices, TROUBLE } from './demo.ts';
 import { createFleet } from './fleet.ts';
 import { describe, openPublisher } from './publisher.ts';
 
-const world = await ManualWorld.open();
+await using world = await ManualWorld.open();
 await Promise.all(createFleet('dev', demoServices(world.sleep, TROUBLE)).map((agent) => agent.start(world.client)));
 const publishNight = await openPublisher(world.channel(), {
   user: 'dev',
@@ -19,4 +19,3 @@ for (const [night, urgent] of Object.entries({ monday: [], tuesday: ['payments']
 console.log(
   'Next: README.md shows how to repair the failed runs on real servers. An edit in src/ plays the nights again.',
 );
-await world.close();

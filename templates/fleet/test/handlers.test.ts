@@ -5,9 +5,8 @@ import { ManualWorld } from 'muster/testing';
 import { demoServices } from '../src/demo.ts';
 import { createHandlers } from '../src/handlers.ts';
 
-test('a pull request is opened for the branch of the upgrade', async (t) => {
-  const world = await ManualWorld.open();
-  t.after(() => world.close());
+test('a pull request is opened for the branch of the upgrade', async () => {
+  await using world = await ManualWorld.open();
   const services = demoServices(world.sleep, {});
 
   const dependencies = { upgrade: { branch: 'upgrade/7' }, test: 'passed' };

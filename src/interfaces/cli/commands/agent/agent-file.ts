@@ -146,5 +146,7 @@ function nextOf(error: unknown): string {
     if (/^[./~#]|^@\/|^file:/.test(name)) return 'correct the import path';
     return `install it in the folder of the file: npm install ${name}`;
   }
+  if (code === 'ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX')
+    return 'use only syntax that Node can erase, or run: npm install tsx';
   return 'correct the file';
 }
