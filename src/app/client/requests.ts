@@ -3,6 +3,7 @@ import { exchangeName } from '../../base/bus/topology.js';
 import { InvalidInput } from '../../base/errors/errors.js';
 import { toPriority } from '../../base/priority.js';
 import { currentExtras, currentTraceparent } from '../../base/telemetry/tracing.js';
+import { plainTimes } from '../../base/time/temporal.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { candidatesFor, gatheredFor, withMembers } from '../../core/messaging/requests/candidates.js';
 import type { ResponseEvent } from '../../core/messaging/requests/contract.js';
@@ -51,7 +52,7 @@ export async function gather(scope: Scope, targets: readonly string[] | 'all', {
   scope.checkOpen();
   checkOptions('gather', options, REQUEST_OPTIONS);
   if (targets !== 'all' && !Array.isArray(targets as unknown))
-    throw InvalidInput('The targets', "they must be a list, or 'all'");
+    throw InvalidInput('The first argument of gather()', "it must be a list, or 'all'");
   if (scope.caller.mark) await checkGuard(scope, action, scope.caller.mark);
   const registry = await scope.instance.agents();
   const { candidates, named } = gatheredFor(registry, targets, action);
@@ -108,7 +109,7 @@ function requestOptions(
       'The request',
       `it is nested ${asked} requests deep, and the limit is ${maxHops} (MUSTER_MAX_HOPS): agents may be calling each other in a cycle`,
     );
-  const { timeoutMs, priority = scope.origin?.priority, correlationId, signal, wait, retry } = options;
+  const { timeoutMs, priority = scope.origin?.priority, correlationId, signal, wait, retry } = plainTimes(options);
   return {
     timeoutMs,
     priority,

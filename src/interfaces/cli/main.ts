@@ -4,6 +4,7 @@
 import { CommanderError } from 'commander';
 import { MusterError } from '../../base/errors/muster-error.js';
 import { errorRecord } from '../../base/errors/record.js';
+import { VERSION } from '../../base/process/version.js';
 import { registerAccess } from './commands/access/definition.js';
 import { registerAgents } from './commands/agent/definition.js';
 import { registerApi } from './commands/api/definition.js';
@@ -57,8 +58,9 @@ import { Output, write } from './output/output.js';
 import { Command } from './program/command.js';
 import { EXITS, exitOf } from './program/exits.js';
 import { registerOperationCommands } from './program/operation-commands.js';
+import { shortenHelp } from './program/short-help.js';
 
-/** The headings of `muster --help`, and the functions that register their commands, in order. Add new commands here. */
+/** The headings of `muster --help --all`, and the functions that register their commands, in order. Add new ones here. */
 const HELP_GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
   Start: [registerInit, registerUp, registerDemo],
   Work: [registerSubmit, registerAsk, registerRun, registerRequest, registerSchedules, registerTriggers],
@@ -116,7 +118,7 @@ export function createProgram(words?: readonly string[]): Command {
   );
   const program = new Command('muster')
     .description('A message bus for fleets of agents, on RabbitMQ and Redis.')
-    .version(version(), hasOwnVersion ? '-V' : '-V, --version')
+    .version(VERSION, hasOwnVersion ? '-V' : '-V, --version')
     .option('--json', 'print JSON: one document, or one per line for streams')
     .showHelpAfterError("(see '--help')")
     .exitOverride()
@@ -126,15 +128,12 @@ export function createProgram(words?: readonly string[]): Command {
     for (const register of registrations) register(program);
   }
   registerOperationCommands(program, words);
+  if (!words?.includes('--all')) shortenHelp(program);
   program.addHelpText(
     'after',
     '\nCommands connect to the servers in AMQP_URL and REDIS_URL, or to those of a `muster up` in this folder or a parent.',
   );
   return program;
-}
-
-function version(): string {
-  return (require('../../../package.json') as { version: string }).version;
 }
 
 export async function main(words: readonly string[] = process.argv.slice(2)): Promise<void> {

@@ -2,6 +2,7 @@
 // the HTTP API, and so share their validation and their journal entries.
 import type { z } from 'zod';
 import type { Page } from '../../base/paging.js';
+import { plainTimes } from '../../base/time/temporal.js';
 import { checkFilter, checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { CallerContext } from '../../core/context/caller-context.js';
@@ -125,7 +126,7 @@ export class Backlog {
     options: BacklogOptions = {},
     target = {},
   ) {
-    checkOptions('backlog', options, { dryRun: true, limit: true, reason: true, signal: true, onProgress: true });
+    checkOptions('the repair', options, { dryRun: true, limit: true, reason: true, signal: true, onProgress: true });
     const { dryRun: dry_run, signal, onProgress, ...rest } = options;
     return call(
       this.#client,
@@ -137,14 +138,15 @@ export class Backlog {
 }
 
 function withTypedLabels<Filter extends { readonly labels?: LabelFilter | undefined }>({ labels, ...rest }: Filter) {
-  const typed = Object.entries(validate(labelFilter.optional(), labels, 'The labels') ?? {});
+  const typed = Object.entries(validate(labelFilter.optional(), labels, 'A label') ?? {});
   const label = typed.map(([name, value]) => (value === null ? name : `${name}=${value}`));
   return { ...rest, ...(labels !== undefined && { label }) };
 }
 
 /** Keeps unknown fields, so that the operation rejects a misspelled filter. */
-function toSelection(filter: BacklogFilter): object {
-  checkFilter('backlog', filter);
+function toSelection(given: BacklogFilter): object {
+  const filter = plainTimes(given);
+  checkFilter('the repair', filter);
   validate(listOptions, filter, 'The filter');
   const { states, assignedTo, since, until, ...rest } = withTypedLabels(filter);
   return {
