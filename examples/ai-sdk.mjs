@@ -25,13 +25,11 @@ const support = workflow('support', async ({ prompt }, flow) => {
   return text;
 });
 
-const client = await connect();
-const helpdesk = await agent('helpdesk', support).start(client);
+await using client = await connect();
+await agent('helpdesk', support).start(client);
 const task = await client.submit(support, { prompt: 'Order 7 arrived broken. Look it up and refund it.' });
 // Normally a person runs: muster task approve ID
 const approver = setInterval(() => client.approve(task), 50);
 console.log(await client.result(task));
 clearInterval(approver);
 for (const { name } of await client.workflows.steps(task)) console.log(`- ${name}`);
-await helpdesk.stop();
-await client.close();
