@@ -175,7 +175,7 @@ function scopeOf({ scope: given, capabilities: offered = [] }: KeyRequest): Scop
   if (tenants?.length === 0 || capabilities?.length === 0)
     throw InvalidInput('The scope', 'an empty list allows nothing; omit it');
   if (scope.may_leave && tenants === undefined)
-    throw InvalidInput('The scope', ''may_leave' applies only to the key of a tenant; add --tenant');
+    throw InvalidInput('The scope', '--may-leave applies only to the key of a tenant; add --tenant');
   const beyond = offered.find((name) => capabilities?.includes(name) === false);
   if (beyond !== undefined)
     throw InvalidInput('The scope', `it must include every capability that the agent may offer, but lacks '${beyond}'`);
