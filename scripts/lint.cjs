@@ -7,6 +7,7 @@ const { installDependencies, root, run, say } = require('./install/prepare.cjs')
 const RULE_MODULES = [
   'imports',
   'kernel',
+  'cycles',
   'source',
   'samples',
   'manual',

@@ -42,7 +42,7 @@ export { applyEntries } from './core/data/output/apply-entries.js';
 export type { ChunkEntry, EndEntry, ResetEntry, StreamEntry, StreamOptions } from './core/data/output/contract.js';
 export type { LogLine, LogOptions } from './core/data/output/logs/contract.js';
 export type { TopicEvent } from './core/messaging/events/topics.js';
-export type { RequestOptions } from './core/messaging/requests/requests.js';
+export type { RequestOptions } from './core/messaging/requests/options.js';
 export type { Strategy } from './core/messaging/requests/rules.js';
 export type { EventRetryPolicy } from './core/messaging/subscriptions/contract.js';
 export { deliveryOf, type EventDelivery } from './core/messaging/subscriptions/event-delivery.js';

@@ -3,12 +3,13 @@
 import { capability } from 'muster';
 import { z } from 'zod';
 import { runTestsInput, runTestsOutput } from './cicd.js';
-import { codeReviewInput, codeReviewOutput } from './code-review.js';
+import { codeReviewInput } from './code-review.js';
 import { diagnoseInput, diagnoseOutput } from './diagnosis.js';
 import { writeDocsInput, writeDocsOutput } from './documentation.js';
 import { applyChangeInput, applyChangeOutput } from './feature-dev.js';
 import { writeGuideInput, writeGuideOutput } from './guides.js';
 import { deploySiteInput, deploySiteOutput } from './infrastructure.js';
+import { codeReviewOutput } from './review-output.js';
 import { breakDemoSiteInput, checkSiteInput, checkSiteOutput, repairSiteInput, repairSiteOutput } from './sites.js';
 
 export const applyChangeContract = capability('apply-change', {

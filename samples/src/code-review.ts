@@ -10,7 +10,6 @@ import { type CheckReport, runChecker } from './checks.js';
 import { contentCheck } from './content-check.js';
 import {
   checkExecution,
-  commitFields,
   deliver,
   headField,
   outputDirectoryField,
@@ -29,8 +28,9 @@ import { editedCommands } from './project/changes.js';
 import { baseBranchField, projectOf } from './project/project.js';
 import { shellIn } from './project/shell.js';
 import { treeOf } from './project/tree.js';
+import type { CodeReviewOutput } from './review-output.js';
 import { plural, reviewReport } from './review-report.js';
-import { type Finding, findingSchema, riskFindings } from './risk-rules.js';
+import { type Finding, riskFindings } from './risk-rules.js';
 import { contentFile, fileList, nodesOf, parseScript, pythonFile, scriptFile } from './source-files.js';
 
 export const codeReviewInput = z.object({
@@ -49,30 +49,7 @@ export const codeReviewInput = z.object({
   outputDirectory: outputDirectoryField,
 });
 
-export const codeReviewOutput = z.object({
-  ...commitFields,
-  base: z.string().describe('Full id of the base commit'),
-  verdict: z.enum(['approve', 'comment', 'request_changes']),
-  summary: z.string(),
-  risk: z
-    .number()
-    .describe('From 0 (harmless) to 1, based on the findings and the size of the change. 1 if anything is unchecked'),
-  unchecked: z.array(z.string()).default([]).describe('The checks that were skipped, and why'),
-  counts: z.object({ error: z.int(), warning: z.int(), info: z.int() }),
-  changed: z.object({ files: z.int(), added: z.int(), deleted: z.int() }),
-  findings: z.array(findingSchema).describe('The most severe first, at most 200'),
-  omitted: z.int().describe('Number of findings not listed; `counts` includes them'),
-  checks: z.array(z.object({ name: z.string(), status: z.enum(['done', 'skipped']), note: z.string() })),
-  model: z
-    .object({ name: z.string(), summary: z.string() })
-    .nullable()
-    .default(null)
-    .describe('Summary by a language model. Its comments are findings with the rule language-model'),
-  files: z.array(z.string()).describe('Absolute paths of the written reports'),
-});
-
 export type CodeReviewInput = z.infer<typeof codeReviewInput>;
-export type CodeReviewOutput = z.infer<typeof codeReviewOutput>;
 
 const maxFindings = 200;
 const ranks = { error: 0, warning: 1, info: 2 } as const;

@@ -1,8 +1,8 @@
 // Describes the results of the demo for people: the review, the tests and the site.
 import type { Task } from 'muster';
 import { haveFailed, runTestsOutput } from './cicd.js';
-import { codeReviewOutput } from './code-review.js';
 import { deploySiteOutput } from './infrastructure.js';
+import { codeReviewOutput } from './review-output.js';
 import { plural } from './review-report.js';
 
 const MAX_FINDINGS = 6;

@@ -1,6 +1,6 @@
 // The sections of a deployment guide: requirements, scripts, images, Compose, Kubernetes and environment variables.
 import { loadAll } from 'js-yaml';
-import { type GuideSource, type Section, textOf } from './guides.js';
+import { type GuideSource, type Section, textOf } from './guide-source.js';
 import { cell, code } from './review-report.js';
 
 type Fields = Readonly<Record<string, unknown>>;

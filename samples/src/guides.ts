@@ -1,6 +1,6 @@
 // The write-user-guide and write-deployment-guide capabilities. Each generates a Markdown page from a commit's files.
 
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { checkout, keptDirectory } from 'muster/repositories';
 import { z } from 'zod';
@@ -13,14 +13,13 @@ import {
   repoField,
   targetOf,
 } from './context.js';
-import { type Manifest, readManifest } from './dependencies.js';
+import { readManifest } from './dependencies.js';
 import { deploymentSections } from './deployment-guide.js';
-import { commitLinks, type LinksOf, withOwnAnchors } from './docs-links.js';
+import { commitLinks, withOwnAnchors } from './docs-links.js';
+import type { GuideSource, Section } from './guide-source.js';
 import { headingsOf, rewriteLinks } from './markdown-links.js';
-import { inside } from './paths.js';
 import { code } from './review-report.js';
 import { readCheckout } from './shared-checkout.js';
-import { maxSourceBytes } from './source-files.js';
 import { userSections } from './user-guide.js';
 
 export const writeGuideInput = z.object({ repo: repoField, head: headField, outputDirectory: outputDirectoryField });
@@ -35,29 +34,6 @@ export const writeGuideOutput = z.object({
 
 export type WriteGuideInput = z.infer<typeof writeGuideInput>;
 export type WriteGuideOutput = z.infer<typeof writeGuideOutput>;
-
-/** The input from which a guide is generated. */
-export interface GuideSource {
-  /** The repository from which the checkout was made. */
-  readonly repo: string;
-  /** Shared, so it must not be modified. */
-  readonly checkout: string;
-  /** Creates a private checkout in which programs may run. */
-  copy(): Promise<string>;
-  /** Relative to the checkout, sorted. */
-  readonly files: readonly string[];
-  readonly manifest: Manifest;
-  readonly linksOf: LinksOf;
-  readonly signal: AbortSignal;
-}
-
-export interface Section {
-  readonly title: string;
-  /** Markdown, whose headings begin with ###. */
-  readonly body: string;
-  /** Of a README's section: the anchors that its title and headings had there. Such sections come first. */
-  readonly anchors?: readonly string[];
-}
 
 /** Writes a user guide from the README, the examples and the --help output of the package's programs, which it runs. */
 export async function writeUserGuide(input: WriteGuideInput, context: ReferenceContext): Promise<WriteGuideOutput> {
@@ -116,10 +92,4 @@ async function writeGuide(
     sections: sections.map((section) => section.title),
     bytes: Buffer.byteLength(body) + 1,
   };
-}
-
-/** The content of a file in a checkout, or undefined if the file is missing or larger than 512 KiB. */
-export async function textOf(checkoutPath: string, file: string): Promise<string | undefined> {
-  const body = await readFile(await inside(checkoutPath, file)).catch(() => undefined);
-  return body === undefined || body.length > maxSourceBytes ? undefined : body.toString('utf8').replace(/^\ufeff/, '');
 }

@@ -1,6 +1,6 @@
 // Renders a review as Markdown. File names and messages come from the repository, so they are escaped to prevent them
 // from injecting headings or links.
-import type { CodeReviewOutput } from './code-review.js';
+import type { CodeReviewOutput } from './review-output.js';
 
 const verdicts = { approve: 'Approve', comment: 'Comment', request_changes: 'Changes requested' } as const;
 

@@ -3,7 +3,7 @@ import { extname } from 'node:path';
 import { type CommandResult, runCommand } from 'muster/repositories';
 import { provideDependencies } from './dependencies.js';
 import { fenced } from './docs-markdown.js';
-import { type GuideSource, type Section, textOf } from './guides.js';
+import { type GuideSource, type Section, textOf } from './guide-source.js';
 import { blocksOf } from './markdown-blocks.js';
 import { definitionsOf, type Heading, headingsOf, rewriteLinks } from './markdown-links.js';
 import { inside } from './paths.js';

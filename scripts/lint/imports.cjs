@@ -164,12 +164,12 @@ function closesCycle({ file, target }, targetsByFile) {
   return reached.has(file);
 }
 
-/** The TypeScript files of src/, and what they import. Paths are relative to src/. */
-function importsIn(tree) {
-  const files = tree.files('src', /\.tsx?$/).map((file) => posix.relative('src', file));
+/** The TypeScript files of a folder, and what they import. Paths are relative to that folder. */
+function importsIn(tree, folder = 'src') {
+  const files = tree.files(folder, /\.tsx?$/).map((file) => posix.relative(folder, file));
   const known = new Set(files);
   const imports = files.flatMap((file) =>
-    [...tree.read(`src/${file}`).matchAll(IMPORT)].map(([, type, typeOf, path]) => {
+    [...tree.read(`${folder}/${file}`).matchAll(IMPORT)].map(([, type, typeOf, path]) => {
       const base = posix.join(posix.dirname(file), path);
       return { file, target: known.has(`${base}.tsx`) ? `${base}.tsx` : `${base}.ts`, isType: Boolean(type ?? typeOf) };
     }),

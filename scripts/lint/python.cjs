@@ -10,7 +10,6 @@ const CYCLES = {
   '_json _pydantic _schema': 'a value is written only if its schema reads it back, and a schema writes values',
   'langgraph/_callers langgraph/_meter langgraph/_observer langgraph/_run langgraph/_tool_calls':
     'only for types: the parts of a run receive that run',
-  'langgraph/_delivery langgraph/_task_saver': 'only for types: a delivery receives its saver',
 };
 
 /** By module, such as 'langgraph/_run': the modules that it imports. */

@@ -3,7 +3,7 @@
 import type { Config } from '../base/process/config.js';
 import { CoreInstance, type ProcessPorts } from '../core/instance.js';
 import type { Modules } from '../core/ports/modules.js';
-import type { WorkflowAudit } from '../modules/views/audit/audit.js';
+import type { WorkflowAudit } from '../modules/views/audit/deps.js';
 import { EVENT_NAMES, type EventName } from './catalog.js';
 import type { Stores } from './stores.js';
 

@@ -4,7 +4,8 @@ import { createHash } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { assemble, type SourceLine } from '../../src/base/redis/includes.js';
+import { assemble } from '../../src/base/redis/includes.js';
+import type { SourceLine } from '../../src/base/redis/script-text.js';
 
 const OPTIONS = [
   ...['--no-config', '--formatter', 'plain', '--codes', '--std', 'lua51'],

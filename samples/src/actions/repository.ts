@@ -6,12 +6,13 @@ import { type Context, capability, type Offer } from 'muster';
 import { defaultBase, keptDirectory, settingsOf } from 'muster/repositories';
 import { z } from 'zod';
 import { isUntested, runTests, runTestsInput, runTestsOutput } from '../cicd.js';
-import { codeReview, codeReviewInput, codeReviewOutput } from '../code-review.js';
+import { codeReview, codeReviewInput } from '../code-review.js';
 import { commitFields, refField } from '../context.js';
 import { writeDocs, writeDocsInput } from '../documentation.js';
 import { type WriteGuideInput, writeDeploymentGuide, writeUserGuide } from '../guides.js';
 import { languageModel } from '../language-model.js';
 import { fetchWanted, prNumberField, repoUrlField } from '../remote-commit.js';
+import { codeReviewOutput } from '../review-output.js';
 
 /** Paths on the agent's machine, which a remote caller cannot read. */
 const paths = { repo: true, files: true } as const;

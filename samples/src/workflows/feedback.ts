@@ -1,6 +1,6 @@
 // Describes why a change was refused, in enough detail for its author to correct it.
 import { haveFailed, type RunTestsOutput } from '../cicd.js';
-import type { CodeReviewOutput } from '../code-review.js';
+import type { CodeReviewOutput } from '../review-output.js';
 
 /** In characters. */
 const MAX_FEEDBACK = 12_000;

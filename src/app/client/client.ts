@@ -25,7 +25,7 @@ import type { StreamEntry, StreamOptions } from '../../core/data/output/contract
 import type { LogLine, LogOptions } from '../../core/data/output/logs/contract.js';
 import type { ResponseEvent } from '../../core/messaging/requests/contract.js';
 import { RequestFailed } from '../../core/messaging/requests/errors.js';
-import type { RequestOptions } from '../../core/messaging/requests/requests.js';
+import type { RequestOptions } from '../../core/messaging/requests/options.js';
 import type { Subscribed, SubscribeOptions } from '../../core/messaging/subscriptions/subscribe.js';
 import type { Topic, TypedEvent } from '../../core/messaging/subscriptions/topic.js';
 import { type BreakerOptions, underBreaker } from '../../core/policies/breakers/dependency-call.js';

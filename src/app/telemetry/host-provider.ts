@@ -13,7 +13,8 @@ import {
 } from '@opentelemetry/api';
 import type { IdGenerator, Sampler, TracerProviderOptions } from '@opentelemetry/sdk-trace';
 import { VERSION } from '../../base/process/version.js';
-import { assignSpanId, type SharedTracer, type SpanStarter } from '../../base/telemetry/tracing.js';
+import type { SpanStarter } from '../../base/telemetry/host-sample.js';
+import { assignSpanId, type SharedTracer } from '../../base/telemetry/tracing.js';
 
 /** The caller loads it, because it is not needed if the host already exports everything. */
 type Sdk = typeof import('@opentelemetry/sdk-trace');

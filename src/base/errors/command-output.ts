@@ -1,7 +1,7 @@
 // The error of a failed command says little more than its exit code. The reason is at the end of its output, which the
 // errors of node:child_process carry. The Python client has the same rules in _command_output.py.
 import { stripVTControlCharacters } from 'node:util';
-import { redactText } from '../telemetry/redact.js';
+import { redactText } from '../telemetry/redact-text.js';
 
 /** Begins the output in the message of an error. */
 export const OUTPUT_HEADING = /\n(?:stdout|stderr):\n/;

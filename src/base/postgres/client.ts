@@ -15,7 +15,10 @@ import { type Cancel, systemClock } from '../time/clock.js';
 import { type PostgresAddress, parsePostgresUrl, placeOf } from './address.js';
 import { connectError, isConflict, isDenied, isReadOnly, queryError, stateOf } from './errors.js';
 import { quoted } from './privileges.js';
+import type { Query } from './query.js';
 import { type Feature, Tables } from './tables.js';
+
+export type { Query } from './query.js';
 
 export interface PostgresOptions {
   /** In the format of MUSTER_POSTGRES_URL. */
@@ -33,12 +36,6 @@ export interface PostgresOptions {
   /** Replaces the login of the address. `password` is called if the server asks for one. */
   readonly login?: { readonly user: string; readonly password: () => string } | undefined;
 }
-
-/** Runs one statement, and resolves to its rows. Without `values`, `text` may hold several statements. */
-export type Query = <Row extends object = Record<string, unknown>>(
-  text: string,
-  values?: readonly unknown[],
-) => Promise<Row[]>;
 
 /** Runs before each use of a connection, and rejects if it must not be used. */
 export type Guard = (query: Query, connection: object) => Promise<void>;

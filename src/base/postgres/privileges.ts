@@ -1,7 +1,7 @@
 // Who may use a table once `muster access apply --postgres` has created roles. Invariant: the group of the managers owns
 // every table, the group of the agents has exactly what the table declares, and PUBLIC has nothing.
 
-import type { Query } from './client.js';
+import type { Query } from './query.js';
 
 export type Privilege = 'SELECT' | 'INSERT' | 'UPDATE' | 'DELETE' | `UPDATE (${string})`;
 

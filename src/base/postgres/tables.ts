@@ -2,9 +2,9 @@
 
 import { Memoized } from '../async/memoized.js';
 import { NotSupported, PostgresUnavailable } from '../errors/errors.js';
-import type { Postgres, Query } from './client.js';
 import { isDenied, isMissing, isMissingColumn } from './errors.js';
 import { type Access, enforceAccess, usesRoles } from './privileges.js';
+import type { Connection, Query } from './query.js';
 
 /**
  * The SQL that migrates from the previous version. Qualify each table with `schema`, as in `CREATE TABLE
@@ -49,7 +49,7 @@ export const timeOf = (now?: () => number): string =>
 export class Tables {
   /** The qualifier for table names in queries. */
   readonly schema: string;
-  readonly #postgres: Postgres;
+  readonly #postgres: Connection;
   readonly #feature: Feature;
   readonly #onlyReads: boolean;
   /** Resolves to whether the tables exist. */
@@ -57,7 +57,7 @@ export class Tables {
   /** Why this process has not migrated the tables of an earlier version. Statements that need nothing newer still work. */
   #unmigrated: Error | undefined;
 
-  constructor(postgres: Postgres, feature: Feature, onlyReads = false) {
+  constructor(postgres: Connection, feature: Feature, onlyReads = false) {
     this.schema = postgres.schema;
     this.#postgres = postgres;
     this.#feature = feature;

@@ -2,7 +2,11 @@
 // selects it, so a process without such settings never probes a metadata address.
 import { InvalidConfig } from '../errors/errors.js';
 import { plaintextHosts } from '../net/loopback.js';
-import type { Config } from './config.js';
+
+/** The settings that choose a login. */
+type S3Settings = Readonly<Partial<Record<`AWS_${string}` | 'MUSTER_INSECURE', string>>> & {
+  readonly AWS_REGION: string;
+};
 
 export interface S3Credentials {
   readonly accessKeyId: string;
@@ -33,7 +37,7 @@ const ECS_ORIGIN = 'http://169.254.170.2';
 const LINK_LOCAL = /^(169\.254\.\d+\.\d+|\[fd00:ec2::\w+\])$/;
 
 /** The first source that is configured, in the order of Amazon's SDKs. Throws INVALID_CONFIG. */
-export function s3Login(config: Config): S3Login {
+export function s3Login(config: S3Settings): S3Login {
   const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = config;
   const checked = (name: string, url: string): string => {
     if (!/^https?:\/\/[^@#]+$/.test(url) || !URL.canParse(url))

@@ -5,7 +5,7 @@
 //
 // `policies.NAME` runs the bodies of all hooks of that name, in the order of the files. They share its parameters, and
 // the first `return` ends it. A declaration may end with a statement for the case that none returns.
-import type { SourceLine } from './includes.js';
+import type { SourceLine } from './script-text.js';
 
 /** The Lua file that includes every file of hooks. */
 export const ALL_HOOKS = 'core/policies/all-hooks';

@@ -1,14 +1,7 @@
 // What a store does differently if its server is in this process (embedded/).
 import type { Redis } from 'ioredis';
 import { type BatchSize, batched, batchedOverSocket } from '../async/batch.js';
-import type { Argument, Reply, Script } from './script.js';
-
-export interface InProcess {
-  /** Takes the script itself, which needs no digest and is never missing. */
-  evaluate(script: Script, args: readonly Argument[]): Promise<Reply>;
-}
-
-export const isInProcess = (redis: Redis): redis is Redis & InProcess => 'evaluate' in redis;
+import { isInProcess } from './script.js';
 
 /**
  * Like batched(), for calls to this server. In process, a batch does not wait for the event loop: there is no socket to

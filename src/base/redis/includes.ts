@@ -4,17 +4,9 @@
 //   -- @hook, @policies    by code of the policies: see hooks.ts
 // PATH has no extension. It names a file in the same folder or, if it has a slash, is relative to src/.
 import { ALL_HOOKS, type HookFile, hookFunction, parseHooks } from './hooks.js';
+import type { SourceLine } from './script-text.js';
 
 const DIRECTIVE = /^-- @(include|lazy|hook|policies) (.+)$/;
-
-/** A line of an assembled script, and where it was written. */
-export interface SourceLine {
-  readonly text: string;
-  readonly path: string;
-  readonly number: number;
-  /** On the first line of a lazy module: its name, and the number of its lines. */
-  readonly module?: { readonly name: string; readonly length: number };
-}
 
 export const resolveLua = (folder: string, name: string): string => (name.includes('/') ? name : `${folder}/${name}`);
 

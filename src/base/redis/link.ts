@@ -4,7 +4,7 @@
 // A script therefore keeps only the top-level functions and constants that its own code reaches. Whatever it reaches
 // through `lazy.NAME` (lazy.lua) goes into the one function `create_lazy`, each with its own copies of the functions
 // that it needs. A copy behaves like the original, because all state is in variables, which stay where they are.
-import type { SourceLine } from './includes.js';
+import type { SourceLine } from './script-text.js';
 
 /** StyLua puts the first and last line of a top-level function at the margin. */
 const FUNCTION = /^local function (\w+)\(/;

@@ -2,6 +2,15 @@
 import { hashes } from './fields.js';
 import { withKeys } from './script-keys.js';
 
+/** A line of an assembled script, and where it was written. */
+export interface SourceLine {
+  readonly text: string;
+  readonly path: string;
+  readonly number: number;
+  /** On the first line of a lazy module: its name, and the number of its lines. */
+  readonly module?: { readonly name: string; readonly length: number };
+}
+
 /** Directives remain, for includes.ts. */
 const COMMENT = /^ *--(?! @).*$/gm;
 const FIELD = /\b([A-Z]+)\.(\w+)/g;

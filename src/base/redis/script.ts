@@ -2,12 +2,18 @@
 import { createHash } from 'node:crypto';
 import type { Redis } from 'ioredis';
 import { BUILT_DIGESTS } from './digests.js';
-import { isInProcess } from './in-process.js';
 import { assemble, resolveLua } from './includes.js';
 import { link } from './link.js';
 import { luaText } from './lua.js';
 import { slotKey } from './slot.js';
 import { rejectsWrites, storeError, withStoreErrors } from './store-errors.js';
+
+export interface InProcess {
+  /** Takes the script itself, which needs no digest and is never missing. */
+  evaluate(script: Script, args: readonly Argument[]): Promise<Reply>;
+}
+
+export const isInProcess = (redis: Redis): redis is Redis & InProcess => 'evaluate' in redis;
 
 export const NO_WRITES = '#!lua flags=no-writes\n';
 const ALLOW_OOM = '#!lua flags=allow-oom\n';

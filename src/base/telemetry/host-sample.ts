@@ -1,6 +1,10 @@
 // Applies MUSTER_TRACE_SAMPLE in a process that has no collector of its own, and so exports only through the provider of
 // its application. That provider may follow the flag of a parent, and a client without an SDK sets it for every task.
-import type { SpanStarter } from './tracing.js';
+import type { Context, Span, SpanOptions as StartOptions } from '@opentelemetry/api';
+
+export interface SpanStarter {
+  startSpan(name: string, options: StartOptions & { readonly spanId?: string | undefined }, parent: Context): Span;
+}
 
 type Api = typeof import('@opentelemetry/api');
 

@@ -3,18 +3,11 @@
 // traceparents through unchanged.
 import { hash } from 'node:crypto';
 import { unescape as percentDecode } from 'node:querystring';
-import type {
-  Attributes,
-  Context,
-  Link,
-  Span,
-  SpanContext,
-  SpanOptions as StartOptions,
-  TracerProvider,
-} from '@opentelemetry/api';
+import type { Attributes, Context, Link, Span, SpanContext, TracerProvider } from '@opentelemetry/api';
 import { type ErrorRecord, errorRecord } from '../errors/record.js';
 import { VERSION } from '../process/version.js';
 import type { Random } from '../time/clock.js';
+import type { SpanStarter } from './host-sample.js';
 import { withinSample } from './host-sample.js';
 import { redactError } from './redact.js';
 import { extrasIn, type TraceExtras } from './trace-extras.js';
@@ -44,10 +37,6 @@ let hostSample: number | undefined;
 /** Set while the registered SDK is ours; see sampledByIdAlone(). */
 let ownTracer: SpanStarter | undefined;
 let sharedTracer: SharedTracer | undefined;
-
-export interface SpanStarter {
-  startSpan(name: string, options: StartOptions & { readonly spanId?: string | undefined }, parent: Context): Span;
-}
 
 /**
  * Gives a new span a chosen id, for which OpenTelemetry's API has no option. Its SDK exports the object that

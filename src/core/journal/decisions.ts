@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { clip } from '../../base/clip.js';
 import { redactLabels, redactPayload, redactText } from '../../base/telemetry/redact.js';
-import type { NewJournalEntry } from './store.js';
+import type { NewJournalEntry } from './entry.js';
 
 /** append.lua receives this list. */
 export const DECISION_ACTIONS = [

@@ -1,23 +1,9 @@
 // The journal interface: an append-only audit log of changes to the fleet.
 import type { LabelFilter } from '../ledger/conditions.js';
 import type { PendingDecision } from './decisions.js';
+import type { JournalEntry, NewJournalEntry } from './entry.js';
 
-export interface JournalEntry {
-  /** Assigned by the journal; increases monotonically. */
-  readonly id: string;
-  readonly at: string;
-  /** MUSTER_ACTOR, or user@host. */
-  readonly actor: string;
-  /** '<noun>.<verb>', such as 'letter.discard'. */
-  readonly action: string;
-  /** The target, such as a dead letter, a filter or a capability. */
-  readonly object: string;
-  readonly reason?: string;
-  /** The result: 'done', 'refused', or a sentence. */
-  readonly outcome: string;
-  readonly details?: Readonly<Record<string, unknown>>;
-}
-export type NewJournalEntry = Omit<JournalEntry, 'id' | 'at'>;
+export type { JournalEntry, NewJournalEntry } from './entry.js';
 
 export const ENTRY_SOURCES = ['operators', 'agents', 'all', 'decisions'] as const;
 

@@ -5,8 +5,8 @@ import { InvalidInput } from '../../base/errors/call-errors.js';
 import { isRecord } from '../../base/is-record.js';
 import { plainTimes } from '../../base/time/temporal.js';
 import { checkOptions, type NamesOf } from '../../base/validation/options.js';
-import type { DebounceOptions, RunOptions, RunTask, SubmitOptions } from './client.js';
 import type { RunSpec } from './contract.js';
+import type { DebounceOptions, RunOptions, RunTask, SubmitOptions } from './options.js';
 
 export const SUBMIT_OPTIONS: NamesOf<SubmitOptions> = {
   priority: true,

@@ -8,7 +8,7 @@ import type { CallerContext } from '../../core/context/caller-context.js';
 import type { Emitter } from '../../core/emitter.js';
 import type { Amounts } from '../../core/policies/budgets/contract.js';
 import { type Marked, marked } from '../../core/policies/untrusted/marked.js';
-import type { CallOptions } from './call.js';
+import type { CallOptions } from './candidates.js';
 import { endpointOf, identityOf } from './endpoint.js';
 import { type Exact, exactDigest, fromExact, isPlain, toExact } from './exact.js';
 import { essenceOf } from './identity.js';

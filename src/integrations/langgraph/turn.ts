@@ -13,7 +13,6 @@ import { pathOf } from '../../core/queue/task/lineage.js';
 import { questionsOf } from '../../core/tasks/approvals/questions.js';
 import { isFinal } from '../../core/tasks/contract.js';
 import { TURN_OVERTAKEN } from '../../core/tasks/replay/advice.js';
-import type { AttemptSaver } from './attempt-saver.js';
 import { tenantPrefix } from './graphs/names.js';
 import { MusterSaver } from './saver.js';
 
@@ -37,13 +36,14 @@ export interface Turn {
 export const markOf = (found: CheckpointTuple | undefined): TurnMark | undefined =>
   (found?.metadata as CheckpointMetadata<{ muster_turn?: TurnMark }> | undefined)?.muster_turn;
 
+/** What a turn needs from the saver of its attempt. */
+interface TurnSaver {
+  ownCheckpoint(): Promise<CheckpointTuple | undefined>;
+  continueThread(turn: Turn): void;
+}
+
 /** Waits for the thread, and runs `work` with `saver` continuing it. A suspension or a failure releases the lock. */
-export async function asTurn<T>(
-  context: Context,
-  saver: AttemptSaver,
-  name: unknown,
-  work: () => Promise<T>,
-): Promise<T> {
+export async function asTurn<T>(context: Context, saver: TurnSaver, name: unknown, work: () => Promise<T>): Promise<T> {
   if (typeof name !== 'string' || name === '')
     throw InvalidInput("The result of the option 'thread'", 'it must be the name of a thread, as a string');
   const { id, tenant, attempt, client } = context;

@@ -19,7 +19,8 @@ import { projectEvent, projectionFor } from '../../core/data/output/projections.
 import { FeedCollector } from '../../core/messaging/events/collector.js';
 import type { StreamKind } from '../../core/messaging/events/metrics.js';
 import { FeedReader } from '../../core/messaging/events/reader.js';
-import type { FeedEntry, FeedGap, FeedPlace } from '../../core/messaging/events/redis-store.js';
+import type { FeedEntry } from '../../core/messaging/events/redis-store.js';
+import type { FeedGap, FeedPlace } from '../../core/messaging/events/rules.js';
 import { ENDED, GAP } from '../../core/messaging/events/rules.js';
 import { AutonomyCounter } from '../../modules/automation/autonomy/counter.js';
 import { readLoad } from '../../modules/views/overview/load.js';

@@ -11,7 +11,7 @@ import { type Guard, type Launch, type Running, searchPath } from './guard.js';
 import { ADVANCED_CONFIG, isFirstStart, removeInitialPolicies, writeInitialPolicies } from './initial-policies.js';
 import { LOOPBACK, respondsWith } from './ports.js';
 import { createServer, type PrivateServer, readLog } from './server.js';
-import type { ServiceOptions } from './services.js';
+import type { ServiceOptions } from './service-options.js';
 
 // `localhost` and not the host's name: if that does not resolve, the node fails to start after 55 s.
 const NODE = 'muster@localhost';

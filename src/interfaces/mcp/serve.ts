@@ -5,15 +5,7 @@ import { missingPackage } from '../../base/process/packages.js';
 import { maxHeaderBytes } from '../../core/access/header-size.js';
 import { McpAgent } from './agent.js';
 import type { McpOptions } from './server.js';
-
-export interface ServedMcp {
-  /** The URL of the server, if it uses HTTP. */
-  readonly url?: string;
-  /** Over stdio: resolves when the program that started this process has closed the connection. Over HTTP: never. */
-  readonly ended: Promise<void>;
-  /** Ends all calls, and hands back the tasks of the agent. Does not close the client. */
-  stop(): Promise<void>;
-}
+import type { ServedMcp } from './transports.js';
 
 export interface ServeOptions extends Pick<McpOptions, 'names' | 'operations'> {
   readonly client: Client;

@@ -15,7 +15,15 @@ import { errorTable } from '../../app/catalog.js';
 import { InvalidConfig } from '../../base/errors/errors.js';
 import { MusterError } from '../../base/errors/muster-error.js';
 import type { McpAccess } from './access.js';
-import type { ServedMcp } from './serve.js';
+
+export interface ServedMcp {
+  /** The URL of the server, if it uses HTTP. */
+  readonly url?: string;
+  /** Over stdio: resolves when the program that started this process has closed the connection. Over HTTP: never. */
+  readonly ended: Promise<void>;
+  /** Ends all calls, and hands back the tasks of the agent. Does not close the client. */
+  stop(): Promise<void>;
+}
 
 type OnError = (error: Error) => void;
 

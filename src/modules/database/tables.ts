@@ -5,7 +5,8 @@ import { NotSupported } from '../../base/errors/errors.js';
 import { errorMessage } from '../../base/errors/record.js';
 import { clientTls } from '../../base/net/tls.js';
 import { hasState } from '../../base/postgres/application.js';
-import type { Postgres, Query } from '../../base/postgres/client.js';
+import type { Postgres } from '../../base/postgres/client.js';
+import type { Query } from '../../base/postgres/query.js';
 import { createSchema, type Feature, lockSchema, type Tables, type Version } from '../../base/postgres/tables.js';
 import type { Config } from '../../base/process/config.js';
 

@@ -8,7 +8,13 @@ import { parseJson } from '../../base/json/parse.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { edit, editableOf, payloadOf } from './edit.js';
 import { type LetterDeps, type LetterWithBody, readBodies } from './find.js';
-import type { BadLine } from './transfer.js';
+
+/** A line that could not be imported. Line numbers start at 1. */
+export interface BadLine {
+  readonly line: number;
+  readonly code: string;
+  readonly why: string;
+}
 
 export interface Correction {
   readonly line: number;

@@ -17,6 +17,7 @@ import {
 } from '../../core/queue/dead-letters/contract.js';
 import { letterMessage, ownHeaders, readLetter, tenantIn } from '../../core/queue/dead-letters/letter.js';
 import { keyOf } from '../../core/queue/dead-letters/store.js';
+import type { BadLine } from './corrections.js';
 import { type Correction, Corrections } from './corrections.js';
 import { addToJournal, type LetterDeps, type LetterWithBody, readBodies } from './find.js';
 import { withInput, withoutLargeInput } from './large-input.js';
@@ -86,13 +87,6 @@ function propertiesOf(message: IncomingMessage): Pick<ExportedLetter, 'message'>
     headers: Object.keys(headers).length === 0 ? undefined : headers,
   };
   return Object.values(properties).some((value) => value !== undefined) ? { message: properties } : {};
-}
-
-/** A line that could not be imported. Line numbers start at 1. */
-export interface BadLine {
-  readonly line: number;
-  readonly code: string;
-  readonly why: string;
 }
 
 export interface Imported {

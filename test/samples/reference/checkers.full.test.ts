@@ -3,7 +3,8 @@
  */
 import { chmod, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { delimiter, dirname, join, resolve } from 'node:path';
-import { type CodeReviewOutput, codeReview, codeReviewInput } from '../../../samples/src/code-review.js';
+import { codeReview, codeReviewInput } from '../../../samples/src/code-review.js';
+import type { CodeReviewOutput } from '../../../samples/src/review-output.js';
 import { runCommand } from '../../../src/integrations/repositories/command.js';
 import { git } from '../../../src/integrations/repositories/repository.js';
 import { aCommit, aContext, aDirectory, aRepository, type Files, never, withEnvironment } from './support.js';

@@ -2,8 +2,9 @@
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { codeReview, codeReviewInput, codeReviewOutput } from '../../../samples/src/code-review.js';
+import { codeReview, codeReviewInput } from '../../../samples/src/code-review.js';
 import { makeDemoRepository } from '../../../samples/src/demo-repository.js';
+import { codeReviewOutput } from '../../../samples/src/review-output.js';
 import { git } from '../../../src/integrations/repositories/repository.js';
 import { aCommit, aContext, aDirectory, aRepository, failure, never } from './support.js';
 

@@ -4,8 +4,7 @@ import { AsyncResource } from 'node:async_hooks';
 import { type Command, Redis } from 'ioredis';
 import { nextMicrotask, turnIfBusy } from '../../async/event-loop.js';
 import { StoreUnreachable } from '../../errors/errors.js';
-import type { InProcess } from '../in-process.js';
-import type { Argument, Script, Reply as ScriptReply } from '../script.js';
+import type { Argument, InProcess, Script, Reply as ScriptReply } from '../script.js';
 import { type Reply, Status, toBytes, toText } from './replies.js';
 import type { EmbeddedServer, Subscriber } from './server.js';
 

@@ -8,7 +8,8 @@ import { pause } from '../../../base/async/within.js';
 import { stringBytes } from '../../../base/cache.js';
 import { type Clock, sleep } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
-import type { FeedEntry, FeedGap, FeedPlace, FeedStore } from './redis-store.js';
+import type { FeedEntry, FeedStore } from './redis-store.js';
+import type { FeedGap, FeedPlace } from './rules.js';
 
 /** What a reader gets: entries in order, or a gap. */
 export type FeedUpdate =

@@ -8,6 +8,7 @@ import { readAll } from '../../../base/redis/commands.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
+import type { FeedPlace } from './rules.js';
 import { placeOf, seqOf } from './rules.js';
 
 /** A stored event. */
@@ -32,19 +33,6 @@ export interface NewFeedEvent {
   readonly digest?: string;
   /** The event may already be stored, in which case it is dropped. */
   readonly redelivered: boolean;
-}
-
-/** Events that a reader may have missed, from seq `from` to seq `to`. `from` is unknown for the reason 'rewound'. */
-export interface FeedGap {
-  readonly reason: 'trimmed' | 'rewound';
-  readonly from?: number;
-  readonly to: number;
-}
-
-/** A reader's position. `after` is the id of an entry, or a bare seq if that entry does not exist. */
-export interface FeedPlace {
-  readonly after: string;
-  readonly gap?: FeedGap;
 }
 
 const APPEND = loadScript('core/messaging/events', 'append');

@@ -2,7 +2,19 @@
 
 import { splitTaskId } from '../../../base/names.js';
 import { primaryNamesOf } from '../../../base/wire/events.js';
-import type { FeedPlace } from './redis-store.js';
+
+/** Events that a reader may have missed, from seq `from` to seq `to`. `from` is unknown for the reason 'rewound'. */
+export interface FeedGap {
+  readonly reason: 'trimmed' | 'rewound';
+  readonly from?: number;
+  readonly to: number;
+}
+
+/** A reader's position. `after` is the id of an entry, or a bare seq if that entry does not exist. */
+export interface FeedPlace {
+  readonly after: string;
+  readonly gap?: FeedGap;
+}
 
 /** An event must match all given fields. */
 export interface FeedFilter {

@@ -3,14 +3,8 @@
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../../base/time/clock.js';
 import type { Breakers } from '../../policies/breakers/breakers.js';
-import {
-  type AgentCapability,
-  breakerRulesWith,
-  count,
-  openOf,
-  reserveProbes,
-} from '../../policies/breakers/capability.js';
-import type { BreakerLimits } from '../../policies/breakers/contract.js';
+import { breakerRulesWith, count, openOf, reserveProbes } from '../../policies/breakers/capability.js';
+import type { AgentCapability, BreakerLimits } from '../../policies/breakers/contract.js';
 import { type CountedResult, isCounted } from '../../policies/breakers/counted.js';
 import type { Probe } from '../../policies/breakers/redis-store.js';
 import { Repeats } from '../../policies/breakers/repeats.js';

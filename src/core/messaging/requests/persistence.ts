@@ -7,8 +7,8 @@ import { type ErrorRecord, isNamedIn, propertyOf } from '../../../base/errors/re
 import type { Clock, Names, Random } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
 import { type ResponseEvent, requestRetryPolicy } from './contract.js';
+import type { RequestOptions } from './options.js';
 import { LOST } from './reply.js';
-import type { RequestOptions } from './requests.js';
 import { MAX_HOLD_MS, type Terms } from './terms.js';
 
 /** The shortest time from one round of the agents to the next, for agents that refuse without holding a request. */

@@ -3,18 +3,16 @@
 
 import { InFlightMap } from '../../../base/async/in-flight-map.js';
 import { onAbort } from '../../../base/async/on-abort.js';
-import type { RetryPolicy } from '../../../base/async/retry.js';
 import type { Packer } from '../../../base/bus/packer.js';
 import type { Bus, HeaderValue, IncomingMessage, OutgoingMessage } from '../../../base/bus/port.js';
 import { broadcastAddress, exchangeName, instanceKey, pushKey, requestKeyFor } from '../../../base/bus/topology.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { propertyOf } from '../../../base/errors/record.js';
 import { encodeBody } from '../../../base/json/encode.js';
-import { type PriorityInput, toPriority, toWord } from '../../../base/priority.js';
+import { toPriority, toWord } from '../../../base/priority.js';
 import type { TraceExtras } from '../../../base/telemetry/trace-extras.js';
 import { type Cancel, type Clock, isoTime, type Names, type Random } from '../../../base/time/clock.js';
-import type { Duration, PlainTimes } from '../../../base/time/temporal.js';
-import type { NamesOf } from '../../../base/validation/options.js';
+import type { PlainTimes } from '../../../base/time/temporal.js';
 import { strictRequest, uuidOf } from '../../../base/wire/agent-events.js';
 import type { Emitter } from '../../emitter.js';
 import { strictest, type Untrusted } from '../../queue/task/untrusted/contract.js';
@@ -23,46 +21,14 @@ import type { RequestBreakers } from './breakers.js';
 import type { Sponsor } from './chain.js';
 import type { RequestEvent, ResponseEvent } from './contract.js';
 import { NoAgentAvailable, RequestFailed, RequestTimeout } from './errors.js';
+import type { RequestOptions } from './options.js';
 import { isPersistent, persist } from './persistence.js';
 import { BUSY, type Candidate, countedResult, isUnanswered, LOST, type Reply, type SentRequest } from './reply.js';
 import { REQUEST_PACK, requestPacker } from './request-packs.js';
 import { ACCEPTS_PACKS, RESPONSE_PACK } from './response-packs.js';
-import type { Strategy } from './rules.js';
 import { addTerms, EXPIRED, type Terms } from './terms.js';
 
 export const DEFAULT_REQUEST_TIMEOUT_MS = 300_000;
-export interface RequestOptions {
-  /** How long to wait for the reply. Default: 5 min. */
-  readonly timeoutMs?: Duration;
-  /** Passed to the handler as `context.priority`. Default: the priority of the calling handler, or 'P2'. */
-  readonly priority?: PriorityInput;
-  /** Your own id for the request, copied into the reply. */
-  readonly correlationId?: string;
-  /** How an agent is chosen if the target is not an agent id. Default: least-connections. */
-  readonly strategy?: Strategy;
-  /** W3C trace context of the caller. Default: the current span. */
-  readonly traceparent?: string;
-  /** Stops waiting for the reply when aborted. The agent may continue working. */
-  readonly signal?: AbortSignal;
-  /** Waits for a free agent within `timeoutMs`, by priority. Default: false, which rejects with NO_AGENT_AVAILABLE. */
-  readonly wait?: boolean;
-  /**
-   * Retries a retryable failure, or the loss of the agent, within `timeoutMs`. The action must be safe to repeat. `true`
-   * means three attempts. Default: false.
-   */
-  readonly retry?: boolean | Omit<RetryPolicy, 'max_rate_limited' | 'max_outage_ms' | 'pause_limit'>;
-}
-
-export const REQUEST_OPTIONS: NamesOf<RequestOptions> = {
-  timeoutMs: true,
-  priority: true,
-  correlationId: true,
-  strategy: true,
-  traceparent: true,
-  signal: true,
-  wait: true,
-  retry: true,
-};
 
 const REQUEST = 'agent_request';
 /** An agent sends its last replies before it leaves, but the notice comes through another server. */

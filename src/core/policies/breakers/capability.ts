@@ -6,19 +6,10 @@ import { compact } from '../../../base/objects.js';
 import type { BreakerRules } from '../../../base/process/config.js';
 import type { Breakers, ProbeOptions } from './breakers.js';
 import type { Source } from './circuit.js';
-import type { BreakerLimits, BreakerRecord } from './contract.js';
+import type { AgentCapability, BreakerLimits, BreakerRecord } from './contract.js';
 import type { Probe } from './redis-store.js';
 import type { Fleet } from './reporter.js';
 import { agentBreaker, fleetBreaker, fleetWideBreakers, inRelease, tenantBreaker } from './rules.js';
-
-/** One capability of one agent. */
-export interface AgentCapability {
-  readonly capability: string;
-  readonly agent: string;
-  readonly release?: string | undefined;
-  /** The tenant of a task, whose breakers then apply too. */
-  readonly tenant?: string | undefined;
-}
 
 const NONE: readonly string[] = [];
 /** A process only estimates the store's time, so the store decides on a probe that is due this soon. */

@@ -2,6 +2,15 @@
 import { z } from 'zod';
 import { AGENT_PATTERN, LIMIT_PATTERN, show } from '../../../base/names.js';
 
+/** One capability of one agent. */
+export interface AgentCapability {
+  readonly capability: string;
+  readonly agent: string;
+  readonly release?: string | undefined;
+  /** The tenant of a task, whose breakers then apply too. */
+  readonly tenant?: string | undefined;
+}
+
 export const breakerLimits = z.strictObject({
   /** The rolling window in which outcomes are counted. */
   windowMs: z.int().min(100).max(3_600_000).optional(),

@@ -2,7 +2,7 @@
 //
 // Their retries are not picked ahead of older tasks: see hooks.lua.
 import type { Clock } from '../../../base/time/clock.js';
-import type { AgentCapability } from './capability.js';
+import type { AgentCapability } from './contract.js';
 import type { ProbeResult } from './redis-store.js';
 
 /** The next success may be reported to another process, or never come. */

@@ -26,8 +26,8 @@ import type { EndedAttempt } from '../../queue/attempt/settle.js';
 import type { Verdict } from '../../queue/attempt/store.js';
 import { isCompensation } from '../../queue/task/rules/of-workflow.js';
 import { breakerResult } from './attempt-result.js';
-import { type AgentCapability, openOf } from './capability.js';
-import type { BreakerLimits } from './contract.js';
+import { openOf } from './capability.js';
+import type { AgentCapability, BreakerLimits } from './contract.js';
 import { isUnavailable } from './counted.js';
 import { agentBreaker, fleetBreaker, inRelease, isFleetWide } from './rules.js';
 

@@ -2,7 +2,7 @@
 import { agentOf } from '../../../base/instances.js';
 import type { Registry } from '../../registry/registry.js';
 import { releaseOf } from '../releases/rules.js';
-import type { AgentCapability } from './capability.js';
+import type { AgentCapability } from './contract.js';
 
 /** A replica shares the breakers of its agent, unless it is on another release. */
 export function breakerOwner(

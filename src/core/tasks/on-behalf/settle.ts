@@ -15,13 +15,8 @@ import {
   probeResult,
   sourceOf,
 } from '../../policies/breakers/attempt-result.js';
-import {
-  type AgentCapability,
-  breakerRulesWith,
-  count,
-  limitsOf,
-  namesOf,
-} from '../../policies/breakers/capability.js';
+import { breakerRulesWith, count, limitsOf, namesOf } from '../../policies/breakers/capability.js';
+import type { AgentCapability } from '../../policies/breakers/contract.js';
 import type { CountedResult } from '../../policies/breakers/counted.js';
 import { excuse } from '../../policies/breakers/outage.js';
 import { breakerOwner } from '../../policies/breakers/owner.js';

@@ -16,21 +16,13 @@ import {
 } from '../histories/history.js';
 import type { Progress } from '../histories/progress/progress.js';
 import { failedWith } from './failures.js';
-import type { ApprovalStep, Step, StepEnd, WaitStep } from './step.js';
+import type { ApprovalStep, Completion, Step, WaitStep } from './step.js';
 import { shownQuestion } from './waits.js';
 
 /** A wait that is in the history, and that the code of this attempt has reached. */
 export interface OpenWait {
   readonly step: WaitStep;
   readonly entry: Numbered<WaitEntry>;
-}
-
-export interface Completion {
-  /** When it happened, which may be before the wait began. */
-  readonly at: number;
-  /** Orders completions of the same millisecond. Default: the position of the wait. */
-  readonly position?: number;
-  readonly end: StepEnd;
 }
 
 /** The place of a completion in the history. */

@@ -14,13 +14,12 @@ import { LeaseLost } from '../../queue/task/errors.js';
 import { LOCK_TARGET } from '../../queue/task/rules/reserved-keys.js';
 import { unlockStepOf, type WaitEntry } from '../histories/history.js';
 import type { Progress } from '../histories/progress/progress.js';
-import type { Completion } from './completions.js';
 import { failedWith } from './failures.js';
 import { HeldLocks, type Holding, type KnownLocks, MAX_REREAD, POLL_MS } from './held-locks.js';
 import { lose } from './history.js';
 import type { Host } from './host.js';
 import type { Opened } from './open-history.js';
-import type { Engine, LockStep } from './step.js';
+import type { Completion, Engine, LockStep } from './step.js';
 
 const MAX_CAUSES = 10;
 

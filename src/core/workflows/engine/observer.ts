@@ -15,7 +15,6 @@ import type { Agenda, Selection } from './agenda.js';
 import {
   answerKeys,
   awaitedIn,
-  type Completion,
   expiry,
   isInTime,
   type OpenWait,
@@ -28,7 +27,7 @@ import {
 import { failedWith } from './failures.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
-import type { ApprovalStep, TaskStep, VoteStep } from './step.js';
+import type { ApprovalStep, Completion, TaskStep, VoteStep } from './step.js';
 import type { TaskView } from './task-view.js';
 
 /** 'missing': the task or vote that the step creates is not stored. 'void': see ofApproval(). */

@@ -2,8 +2,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { StateData } from '../histories/contract.js';
 import { ReplayUndeclared } from '../histories/errors.js';
-import { type Follower, hasResult } from '../histories/followers.js';
+import { hasResult } from '../histories/followers.js';
 import type { Entry, StepEntry } from '../histories/history.js';
+import type { Follower } from '../histories/notes.js';
 import { encodeNote } from '../histories/notes.js';
 import { readProgress } from '../histories/read-progress.js';
 import type { History } from './history.js';

@@ -4,9 +4,10 @@
 import type { Cancel } from '../../../base/time/clock.js';
 import type { StepEntry, TimedEnd } from '../histories/history.js';
 import type { Agenda } from './agenda.js';
-import { byOrder, type Completion, type OpenWait, type Order, orderOf } from './completions.js';
+import { byOrder, type OpenWait, type Order, orderOf } from './completions.js';
 import type { Host } from './host.js';
 import type { Observer } from './observer.js';
+import type { Completion } from './step.js';
 import type { TaskView } from './task-view.js';
 
 /** Polling is the fallback for lost notifications. */

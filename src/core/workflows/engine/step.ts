@@ -9,7 +9,14 @@ import type { StateData, StepKind, StepRole } from '../histories/contract.js';
 import type { Asked, CallerQuestion, EncodedValue, StepEntry, WaitEntry } from '../histories/history.js';
 import type { Progress } from '../histories/progress/progress.js';
 import type { Reading } from '../histories/reading.js';
-import type { Completion } from './completions.js';
+
+export interface Completion {
+  /** When it happened, which may be before the wait began. */
+  readonly at: number;
+  /** Orders completions of the same millisecond. Default: the position of the wait. */
+  readonly position?: number;
+  readonly end: StepEnd;
+}
 
 /** How a step ended. */
 export type StepEnd = Omit<StepEntry, 'kind' | 'name' | 'at' | 'ms'>;

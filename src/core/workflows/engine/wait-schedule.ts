@@ -5,8 +5,9 @@
 import type { StepKind } from '../histories/contract.js';
 import type { Progress } from '../histories/progress/progress.js';
 import { targetOf } from './awaited-targets.js';
-import { byOrder, type Completion, type OpenWait, type Order, orderOf } from './completions.js';
+import { byOrder, type OpenWait, type Order, orderOf } from './completions.js';
 import type { FollowedTasks } from './followed-tasks.js';
+import type { Completion } from './step.js';
 
 export const NEVER = Number.POSITIVE_INFINITY;
 

@@ -11,11 +11,11 @@ import { LockTickets, withoutDeadlockRetry } from '../engine/lock-tickets.js';
 import { type Opened, openHistory } from '../engine/open-history.js';
 import { VersionUnavailable } from '../histories/errors.js';
 import { FIRST_VERSION, versionOf } from '../histories/rules.js';
+import type { Versions, WorkflowCode } from './code.js';
 import { RunningFlow } from './running-flow.js';
 import { undoSteps } from './undo.js';
 import { undoCode } from './undo-code.js';
 import { awaitUndoTask, submitUndoTask } from './undo-task.js';
-import type { Versions, WorkflowCode } from './workflow.js';
 
 /** The delay before a workflow is redelivered because this agent does not have its version. */
 const REDELIVERY_DELAY_MS = 1000;

@@ -4,11 +4,11 @@ import { handOverIfDue } from '../engine/hand-over.js';
 import type { History } from '../engine/history.js';
 import { runWithRetries } from '../engine/run-code.js';
 import type { CodeStep, Step } from '../engine/step.js';
+import type { WorkflowCode } from './code.js';
 import type { FindUndoable, Undoable } from './undo.js';
 import { undoAcrossLosses } from './undo-across-losses.js';
 import { undoContext } from './undo-context.js';
 import { findSteps } from './undo-replay.js';
-import type { WorkflowCode } from './workflow.js';
 
 export function undoCode(attempt: Attempt, codeOf: (history: History) => WorkflowCode): FindUndoable {
   return async (names, history, task) => {

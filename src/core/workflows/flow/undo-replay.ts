@@ -18,8 +18,8 @@ import type { Engine, Inheritance, Step } from '../engine/step.js';
 import type { StepEntry } from '../histories/history.js';
 import type { Progress } from '../histories/progress/progress.js';
 import type { StoredWorkflow } from '../histories/store.js';
+import type { WorkflowCode } from './code.js';
 import { RunningFlow } from './running-flow.js';
-import type { WorkflowCode } from './workflow.js';
 
 /** How long the code may await something that is not a step, in addition to twice as long as it did in the history. */
 const AWAIT_MS = 10_000;

@@ -12,6 +12,7 @@ import type { Context } from '../../worker/attempt/context.js';
 import { type Capability, capability, type Offer } from '../../worker/capability.js';
 import { type ErrorClass, ErrorClasses } from '../engine/values.js';
 import { FIRST_VERSION } from '../histories/rules.js';
+import type { Versions, WorkflowCode } from './code.js';
 import type { Flow } from './flow.js';
 
 /** A workflow: an agent offers it, and clients submit it like any capability. */
@@ -45,20 +46,6 @@ export interface WorkflowOptions {
    */
   readonly renewKeys?: boolean;
 }
-
-/** One version of a workflow. */
-export interface WorkflowCode {
-  readonly version: string;
-  readonly errors: ErrorClasses;
-  readonly isStrict: boolean;
-  readonly renewsKeys: boolean | undefined;
-  accepts(input: unknown): boolean;
-  /** Validates the input, runs the code, and validates its result. */
-  run(input: unknown, flow: Flow): Promise<unknown>;
-}
-
-/** All versions of a workflow, the current one first. */
-export type Versions = readonly [WorkflowCode, ...WorkflowCode[]];
 
 /** Keyed by `invoke`, which copies of the offer share. */
 const versionsOf = new WeakMap<Offer['invoke'], Versions>();

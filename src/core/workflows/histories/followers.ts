@@ -4,9 +4,7 @@
 // repeated step before it has its earlier result, since the code then passes it the same values. An edit of
 // the input may change the values of any step.
 import type { StepEntry } from './history.js';
-
-/** A step that runs again, and when it began before the compensation. `hadEnded`: it was not interrupted. */
-export type Follower = readonly [name: string, beganAt: number, hadEnded?: boolean];
+import type { Follower } from './notes.js';
 
 export const hasResult = ({ output, output_blob, files }: StepEntry): boolean =>
   (output ?? output_blob ?? files ?? null) !== null;

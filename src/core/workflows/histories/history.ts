@@ -7,9 +7,12 @@ import type { ErrorRecord } from '../../../base/errors/record.js';
 import type { ValueRef } from '../../data/values/contract.js';
 import type { Untrusted } from '../../queue/task/untrusted/contract.js';
 import type { RecordedDecision, StateData, StepKind, StepRole } from './contract.js';
+import type { EncodedValue } from './encoded-value.js';
 import type { FinalEntry } from './notes.js';
 import type { Reading } from './reading.js';
 import type { SavedFiles } from './saved-files.js';
+
+export type { EncodedValue, TypedPart } from './encoded-value.js';
 
 /** What an approval covers. A decision is valid only while the code makes the same request. */
 export interface Asked {
@@ -33,15 +36,6 @@ export interface CallerQuestion {
   /** The JSON Schema of the answer. */
   readonly schema?: object | undefined;
 }
-
-/** A value as JSON, and the paths of its parts that JSON cannot represent, with their types. */
-export interface EncodedValue {
-  readonly output?: unknown;
-  readonly types?: readonly TypedPart[];
-}
-
-/** The type 'fields' is an object with undefined fields, which `output` lacks. `names`: all its fields, in order. */
-export type TypedPart = readonly [path: readonly (string | number)[], type: string, names?: readonly string[]];
 
 /** A step that ended. Its position in the history is the order in which the code sees it. */
 export interface StepEntry extends EncodedValue {

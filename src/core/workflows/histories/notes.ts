@@ -1,7 +1,9 @@
 // Notes are the facts in a history that are not steps. Each is stored as a field of an entry of the kind 'final'.
-import type { Follower } from './followers.js';
 import type { Mismatch } from './mismatch.js';
 import type { Reading } from './reading.js';
+
+/** A step that runs again, and when it began before the compensation. `hadEnded`: it was not interrupted. */
+export type Follower = readonly [name: string, beganAt: number, hadEnded?: boolean];
 
 /** flow.patched() was true for the first time, after `skips` calls that were false. */
 export interface Patch {

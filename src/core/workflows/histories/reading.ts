@@ -1,5 +1,5 @@
 // The stored form of a reading: what a schema has made of a stored value. See readings/read.ts.
-import type { EncodedValue } from './history.js';
+import type { EncodedValue } from './encoded-value.js';
 
 /** How a part of the result differs from that part of the stored value. It has one of these forms. */
 export interface Difference extends EncodedValue {

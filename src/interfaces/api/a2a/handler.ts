@@ -19,7 +19,6 @@ import {
 } from '@a2a-js/sdk/errors';
 import type { A2ARequestHandler } from '@a2a-js/sdk/server';
 import { z } from 'zod';
-import type { Instance } from '../../../app/instance.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { digestOf } from '../../../base/json/digest.js';
@@ -30,8 +29,8 @@ import { untrustedFrom } from '../../../core/queue/task/untrusted/contract.js';
 import { isFinal, type Labels, type Task } from '../../../core/tasks/contract.js';
 import { sendMessage } from '../../../core/workflows/histories/outside.js';
 import { findExposed } from '../../../modules/tenancy/exposure/exposed.js';
-import type { Guest } from '../../../modules/tenancy/exposure/guest.js';
 import { cardOf } from './card.js';
+import type { HandlerDeps } from './deps.js';
 import { follow, untilTurnEnds } from './follow.js';
 import { listTasks } from './list.js';
 import { valueFrom } from './parts.js';
@@ -54,16 +53,6 @@ const sendRequest = z.object({
   }),
   configuration: z.object({ historyLength }).optional(),
 });
-
-export interface HandlerDeps {
-  readonly instance: Instance;
-  readonly guest: Guest;
-  readonly capability: string;
-  /** The JSON-RPC endpoint. */
-  readonly url: string;
-  /** Counts the request as a stream, or throws OVERLOADED. The signal aborts when the request must end. */
-  readonly admit: () => AbortSignal;
-}
 
 const noPush = (): Promise<never> => Promise.reject(new PushNotificationNotSupportedError());
 

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { validate } from '../../../base/validation/validate.js';
 import type { Task } from '../../../core/tasks/contract.js';
 import { eachTask } from '../../../core/tasks/views/list.js';
-import type { HandlerDeps } from './handler.js';
+import type { HandlerDeps } from './deps.js';
 import { AGENT_LABEL, CONTEXT_LABEL, contextOf } from './status.js';
 import type { TaskView } from './task-view.js';
 

@@ -9,8 +9,8 @@ import { type Projection, projectEntries } from '../../../core/data/output/proje
 import { readStreamPages } from '../../../core/data/output/stream.js';
 import { TaskNotFound } from '../../../core/queue/task/errors.js';
 import { isFinal, type Task } from '../../../core/tasks/contract.js';
+import type { HandlerDeps } from './deps.js';
 import { Dialogue } from './dialogue.js';
-import type { HandlerDeps } from './handler.js';
 import { partsOf, partsOfChunks, textPart, urlPart } from './parts.js';
 import { contextOf, MESSAGE_LABEL, messageOf, questionMessage, statusOf } from './status.js';
 

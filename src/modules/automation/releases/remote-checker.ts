@@ -1,5 +1,5 @@
 // Has an agent with the SDK check its own code. The agent's side is app/agent/check-offer.ts.
-import type { RequestOptions } from '../../../core/messaging/requests/requests.js';
+import type { RequestOptions } from '../../../core/messaging/requests/options.js';
 import { CHECK_ACTION } from '../../../core/workflows/histories/rules.js';
 import type { Verdicts } from './contract.js';
 import type { Checker } from './move-fit.js';

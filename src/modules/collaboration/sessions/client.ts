@@ -45,8 +45,9 @@ import {
   SessionNotFound,
 } from './errors.js';
 import type { SessionHost } from './ports.js';
-import type { ActionStep, Claim, PostedFinding, Refusal, StoredSession, StoredSummary } from './redis-store.js';
+import type { ActionStep, Claim, PostedFinding, Refusal, StoredSession } from './redis-store.js';
 import { actionText, confidenceOf, sameQuestion } from './rules.js';
+import type { StoredSummary } from './store.js';
 
 export type SessionContext = Record<string, unknown>;
 

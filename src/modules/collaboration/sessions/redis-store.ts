@@ -25,6 +25,7 @@ import {
 } from './contract.js';
 import { SESSION, type SessionKeys } from './keys.js';
 import { isBefore, weightedOf, weightOf } from './rules.js';
+import type { Expertise, StoredSummary, Weight } from './store.js';
 
 /** The capacity of a session. Must match `common.lua`. */
 export const SESSION_LIMITS = { participants: 500, findings: 100_000, actions: 10_000, questions: 10_000 } as const;
@@ -101,30 +102,6 @@ export interface Participant {
   /** It was in the registry when it joined. */
   readonly isAgent?: true;
   readonly focus?: string;
-}
-
-/** The findings of one participant in one category, as sums. */
-export interface Weight {
-  readonly name: string;
-  readonly category: Category;
-  /** Sum of 5 + number of evidence items. */
-  readonly weight: number;
-  /** The sum of each weight multiplied by its finding's confidence in millionths. */
-  readonly weighted: number;
-}
-
-/** The number of an agent's findings that were graded in completed sessions, and the number that were correct. */
-export type Expertise = Readonly<Partial<Record<Category, { readonly judged: number; readonly right: number }>>>;
-
-export interface StoredSummary extends Marked, Owned {
-  readonly id: string;
-  readonly topic: string;
-  readonly startedBy: string;
-  readonly startedAt: number;
-  readonly changedAt: number;
-  readonly findings: number;
-  readonly actions: number;
-  readonly completedAt?: number;
 }
 
 export interface UndecidedSession extends Pick<StoredSummary, 'id' | 'topic' | 'actions'> {

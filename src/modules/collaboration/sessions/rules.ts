@@ -1,6 +1,6 @@
 // Computes a session's confidence, and normalizes questions. Pure functions.
 import type { Action, Category } from './contract.js';
-import type { Expertise, StoredSummary, Weight } from './redis-store.js';
+import type { Expertise, StoredSummary, Weight } from './store.js';
 
 /** The smoothed share of an agent's correct findings in a category; 0.5 for an agent without graded findings. */
 export function expertiseIn(expertise: Expertise | undefined, category: Category): number {

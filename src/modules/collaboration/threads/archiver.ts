@@ -4,7 +4,7 @@
 import { repeat, type Service } from '../../../base/async/service.js';
 import type { Emitter } from '../../../core/emitter.js';
 import type { ThreadHost } from './ports.js';
-import type { StoredThread } from './redis-store.js';
+import type { StoredThread } from './store.js';
 
 const INTERVAL_MS = 60_000;
 const SWEEP_BATCH_SIZE = 100;

@@ -22,8 +22,9 @@ import { MessageNotFound, NotARecipient, NotInThread, ThreadClosed, ThreadFull, 
 import { Inbox } from './inbox.js';
 import type { ThreadHost } from './ports.js';
 import { toMessage, toThread } from './records.js';
-import type { StoredThread, ThreadCursor, UnreadCursor } from './redis-store.js';
+import type { UnreadCursor } from './redis-store.js';
 import { MAX_BYTES, MAX_MESSAGES } from './rules.js';
+import type { StoredThread, ThreadCursor } from './store.js';
 
 export interface ThreadOptions {
   /**

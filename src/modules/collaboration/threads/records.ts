@@ -5,7 +5,8 @@ import { isoTime } from '../../../base/time/clock.js';
 import { marked } from '../../../core/policies/untrusted/marked.js';
 import { ownedBy } from '../../../core/queue/submit/tenant-names.js';
 import type { MessageRecord, ThreadRecord } from './contract.js';
-import type { StoredMessage, StoredThread } from './redis-store.js';
+import type { StoredMessage } from './redis-store.js';
+import type { StoredThread } from './store.js';
 
 export function toThread(stored: StoredThread): ThreadRecord {
   const { id, subject, status, participants, task, ticket, messages, openedBy, openedAt } = stored;

@@ -20,33 +20,7 @@ import { readExisting } from '../../../core/tasks/queries/reading.js';
 import type { ThreadState } from './contract.js';
 import { THREAD, type ThreadKeys } from './keys.js';
 import { IDLE_MS, MAX_BYTES, MAX_MESSAGES, matchesQuery } from './rules.js';
-
-export interface NewThread extends Marked {
-  readonly id: string;
-  readonly subject: string;
-  /** The tenant of the task that opens it. */
-  readonly tenant?: string | undefined;
-  /** The first participant is the one that opens the thread. */
-  readonly participants: readonly string[];
-  readonly task?: string | undefined;
-  readonly ticket?: string | undefined;
-  readonly type?: string | undefined;
-  readonly metadata?: Readonly<Record<string, Json>> | undefined;
-  /** With an idempotency key: a digest of the request. */
-  readonly digest?: string | undefined;
-}
-
-/** Times are Unix times in ms, by the clock of the store. */
-export interface StoredThread extends Omit<NewThread, 'digest'> {
-  readonly status: ThreadState;
-  /** The number of messages. Messages are numbered from 1. */
-  readonly messages: number;
-  readonly openedBy: string;
-  readonly openedAt: number;
-  readonly lastMessageAt?: number | undefined;
-  readonly endedBy?: string | undefined;
-  readonly endedAt?: number | undefined;
-}
+import type { NewThread, StoredThread, ThreadCursor, ThreadQuery } from './store.js';
 
 export interface MessageContent extends Marked, Owned {
   readonly from: string;
@@ -76,19 +50,6 @@ export type SendResult =
    * - 'conflict': a different message was sent with the same idempotency key.
    */
   | { readonly outcome: 'unknown' | 'ended' | 'full' | 'crowded' | 'stranger' | 'conflict' };
-
-/** A position in a list of threads. */
-export type ThreadCursor = Pick<StoredThread, 'id' | 'openedAt'>;
-
-export interface ThreadQuery {
-  /** Only threads with this agent or person as a participant. */
-  readonly agent?: string | undefined;
-  readonly task?: string | undefined;
-  readonly ticket?: string | undefined;
-  readonly status?: ThreadState | undefined;
-  readonly after?: ThreadCursor | undefined;
-  readonly limit: number;
-}
 
 /**
  * `next`: the position at which to continue, or undefined on the last page. Any page may have fewer than `limit` items.

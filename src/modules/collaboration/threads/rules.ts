@@ -1,5 +1,5 @@
 // The limits of threads, and the matching of queries.
-import type { StoredThread, ThreadQuery } from './redis-store.js';
+import type { StoredThread, ThreadQuery } from './store.js';
 
 /** Limits per thread. */
 export const MAX_MESSAGES = 10_000;

@@ -3,7 +3,7 @@
 
 import { addressExchange, exchangeName } from '../../../base/bus/names.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
-import type { Change } from './apply.js';
+import type { Change } from './change.js';
 import type { Management } from './management.js';
 import { candidatePolicies, type PolicyInfo } from './policies.js';
 

@@ -3,23 +3,11 @@
 
 import { isAgentUser, isPoolUser } from '../../../core/access/identity.js';
 import type { BrokerUser } from './broker-users.js';
+import type { Change } from './change.js';
 import { exchangeDefinitions, isRabbitHash, loginOf, type Passwords, type RabbitHash } from './definitions.js';
 import { findLostRights, type LostRights } from './lost-rights.js';
 import type { Management } from './management.js';
 import { checkPatterns } from './pattern-limit.js';
-
-export interface Change {
-  /** The user; for an exchange or a policy, its name. */
-  readonly user: string;
-  /** A description, such as '+ user muster.agent.ann' or '~ permissions of muster.operator'. */
-  readonly what: string;
-  readonly before?: string;
-  readonly after?: string;
-  /** The request to the management API. */
-  readonly method: 'PUT' | 'DELETE';
-  readonly path: string;
-  readonly body?: object;
-}
 
 type KnownUser = { readonly name: string } & RabbitHash;
 type Rights = { readonly user: string; readonly configure: string; readonly write: string; readonly read: string };

@@ -5,8 +5,8 @@
 
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { list } from '../../../base/wording.js';
-import type { Change } from './apply.js';
 import type { BrokerUser } from './broker-users.js';
+import type { Change } from './change.js';
 import type { Management } from './management.js';
 
 const LOW_LIMIT = 1024;

@@ -1,8 +1,8 @@
 // The history of decisions: the journal's entries about approvals, with the names of their tasks and sessions.
 
 import { ownerOf } from '../../../core/journal/decisions.js';
+import type { JournalEntry } from '../../../core/journal/entry.js';
 import { matches } from '../../../core/journal/search.js';
-import type { JournalEntry } from '../../../core/journal/store.js';
 import type { Amounts } from '../../../core/policies/budgets/contract.js';
 import { costText } from '../../../core/policies/costs/report.js';
 import { APPROVAL } from '../../../core/queue/task/rules/reserved-keys.js';

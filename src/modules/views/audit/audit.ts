@@ -4,36 +4,15 @@
 
 import { inBatches } from '../../../base/in-batches.js';
 import { sleep } from '../../../base/time/clock.js';
-import type { Emitter } from '../../../core/emitter.js';
-import type { CorePorts } from '../../../core/instance.js';
 import { isConfirmed } from '../../../core/queue/deliver/rules/outbox.js';
-import type { TaskCommands } from '../../../core/tasks/commands.js';
+import type { AuditDeps, AuditFinding } from './deps.js';
 import { LetterAudit } from './letters.js';
 import { auditQueues } from './queues.js';
 import { repairAll } from './repair.js';
 import type { Finding } from './rules/invariants.js';
 import { checkRun } from './rules/run.js';
 import { checkTask } from './rules/task.js';
-import type { AuditStore, AuditSubject, TaskSnapshot, TaskSubject } from './store.js';
-
-/** Compares workflow histories with their tasks. */
-export interface WorkflowAudit {
-  /** Each finding was seen twice. `suspended`: the ids of suspended tasks. */
-  findings(run: string | undefined, suspended: ReadonlySet<string>): AsyncIterable<readonly Finding[]>;
-  check(id: string): Promise<Finding | undefined>;
-  /** Restores a lost task. Resolves to false if that is not possible. */
-  recover(id: string): Promise<boolean>;
-}
-
-export interface AuditDeps extends Pick<CorePorts, 'tasks' | 'agents' | 'letters' | 'bus' | 'clock'> {
-  readonly store: AuditStore;
-  readonly workflows: WorkflowAudit;
-  /** Scans a dead-letter queue, and requests republication of dead letters whose messages are missing. */
-  readonly repairLetterQueue: (queue: string) => Promise<void>;
-  readonly taskCommands: TaskCommands;
-  readonly emitter: Emitter;
-  readonly prefix: string;
-}
+import type { AuditSubject, TaskSnapshot, TaskSubject } from './store.js';
 
 export interface AuditOptions {
   /** Check only this run, and no queues. */
@@ -51,12 +30,6 @@ export interface AuditProgress {
   readonly looked: number;
   readonly suspects: number;
 }
-
-/** A finding and whether it was repaired. */
-export type AuditFinding = Finding & {
-  /** The rule holds again. Only with `repair`. */
-  readonly mended?: boolean;
-};
 
 export interface AuditReport {
   /** No drift was found, and no dead letter was waiting to be indexed. */

@@ -9,7 +9,7 @@ import { inBatches } from '../../../base/in-batches.js';
 import { sleep } from '../../../base/time/clock.js';
 import { messagesIn } from '../../../core/queue/dead-letters/message.js';
 import type { LetterKey } from '../../../core/queue/dead-letters/store.js';
-import type { AuditDeps } from './audit.js';
+import type { AuditDeps } from './deps.js';
 import type { Finding } from './rules/invariants.js';
 import { checkLetter, checkLetterQueue, expectedLetter, type LetterQueueCounts } from './rules/letter.js';
 import type { TaskSnapshot } from './store.js';

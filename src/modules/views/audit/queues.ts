@@ -5,7 +5,7 @@
 import { inboxQueue, rescueQueue, taskQueue, unroutedQueue } from '../../../base/bus/topology.js';
 import { sleep } from '../../../base/time/clock.js';
 import { type AgentRecord, offers } from '../../../core/registry/contract.js';
-import type { AuditDeps } from './audit.js';
+import type { AuditDeps } from './deps.js';
 import type { Finding } from './rules/invariants.js';
 import { checkQueue } from './rules/run.js';
 import type { UnclaimedTask } from './store.js';

@@ -3,7 +3,7 @@
 
 import { rescueAll } from '../../../core/queue/attempt/rescue.js';
 import { handBack } from '../../../core/queue/attempt/settle.js';
-import type { AuditDeps, AuditFinding } from './audit.js';
+import type { AuditDeps, AuditFinding } from './deps.js';
 import { queueOf } from './queues.js';
 import type { Finding, Repair } from './rules/invariants.js';
 import { expectedLetter } from './rules/letter.js';

@@ -5,7 +5,8 @@ import { indexSyncOf } from '../../dead-letters/dead-letters.js';
 import { Audit, type AuditOptions, type AuditReport } from './audit.js';
 import type { AuditHost } from './ports.js';
 
-export type { AuditFinding, AuditOptions, AuditProgress, AuditReport } from './audit.js';
+export type { AuditOptions, AuditProgress, AuditReport } from './audit.js';
+export type { AuditFinding } from './deps.js';
 
 /** Checks everything stored; see Audit.run. */
 export function audit(instance: AuditHost, options: AuditOptions = {}): Promise<AuditReport> {

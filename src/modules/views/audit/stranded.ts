@@ -8,8 +8,8 @@ import { canOutliveTask } from '../../../core/workflows/histories/ownership.js';
 import { readProgress } from '../../../core/workflows/histories/read-progress.js';
 import { isRecoverable, isUnfinished } from '../../../core/workflows/histories/recovery.js';
 import type { WorkflowQuery } from '../../../core/workflows/histories/store.js';
-import type { WorkflowAudit } from '../audit/audit.js';
 import { type Finding, RULES } from '../audit/rules/invariants.js';
+import type { WorkflowAudit } from './deps.js';
 import type { AuditHost } from './ports.js';
 
 const PAGE = 100;

@@ -8,7 +8,7 @@ import type { Task } from '../../../core/tasks/contract.js';
 import type { EffectStore } from '../../../core/tasks/effects/store.js';
 import type { TaskListing } from '../../../core/tasks/queries/store.js';
 import { readPaths } from '../tree/paths.js';
-import type { OpenApproval } from './rules/approval.js';
+import type { OpenApproval } from './rules/snapshot.js';
 
 const PAGE = 100;
 const MAX_PAGES = 10;

@@ -1,6 +1,5 @@
 // A session's confidence in its findings.
 
-import type { Weight } from '../../../../src/modules/collaboration/sessions/redis-store.js';
 import {
   confidenceOf,
   expertiseIn,
@@ -8,6 +7,7 @@ import {
   weightedOf,
   weightOf,
 } from '../../../../src/modules/collaboration/sessions/rules.js';
+import type { Weight } from '../../../../src/modules/collaboration/sessions/store.js';
 
 const found = (name: string, confidence: number, items = 0): Weight => {
   const evidence = Array.from({ length: items }, () => ({}));

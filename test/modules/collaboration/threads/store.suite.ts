@@ -2,11 +2,11 @@
 
 import type {
   MessageContent,
-  NewThread,
   ThreadStore,
   UnreadCursor,
 } from '../../../../src/modules/collaboration/threads/redis-store.js';
 import { IDLE_MS } from '../../../../src/modules/collaboration/threads/rules.js';
+import type { NewThread } from '../../../../src/modules/collaboration/threads/store.js';
 import { eventually } from '../../../support/eventually.js';
 
 export interface ThreadStoreWorld {

@@ -10,7 +10,7 @@ import inspect
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 from uuid import UUID
 
 from langgraph._internal._constants import CONFIG_KEY_RUNTIME
@@ -29,9 +29,6 @@ from ._answers import is_about_tools, text_of
 from ._fingerprint import fingerprint
 from ._internals import unsupported_version
 from ._runs import TOOL_CALL, Node, Runs
-
-if TYPE_CHECKING:
-    from ._task_saver import TaskSaver
 
 CODE = "code"
 """A note. By task id: the deployment in which a node has last asked, the fingerprint of its code, and its effects."""
@@ -107,6 +104,17 @@ class FailedNode(NamedTuple):
     questions: list[str]
 
 
+class _Saver(Protocol):
+    """What a delivery needs from the saver of its task."""
+
+    notes: dict[str, Any]
+    returned: set[tuple[str, str]]
+
+    def note_now(self, key: str, value: Any) -> None: ...
+
+    def stop(self, error: Exception) -> Exception: ...
+
+
 class Delivery(GraphCallbackHandler):
     """It must precede the handler that updates `runs`. `refused`: the ids of those of `given` that were refused."""
 
@@ -117,7 +125,7 @@ class Delivery(GraphCallbackHandler):
         self,
         graph: Pregel[Any, Any, Any, Any],
         deployment: str,
-        saver: TaskSaver,
+        saver: _Saver,
         runs: Runs,
         given: Mapping[str, Seen],
         refused: Collection[str],

@@ -3,26 +3,11 @@
 import { list } from '../../../../base/wording.js';
 import { isAgentUser } from '../../../../core/access/identity.js';
 import { patternOf } from '../../../../modules/tenancy/server-users/policies.js';
-import { type PolicySettings, policyProblems, withPolicies } from '../../../../modules/views/overview/policy-rules.js';
+import { policyProblems, withPolicies } from '../../../../modules/views/overview/policy-rules.js';
 import type { Finding } from './findings.js';
+import type { BrokerSettings, PermissionInfo } from './queue-findings.js';
 import { queueFindings, quotedNames, shellQuoted } from './queue-findings.js';
 import { notChecked } from './report.js';
-
-export interface PermissionInfo {
-  readonly user: string;
-  readonly configure: string;
-  readonly write: string;
-  readonly read: string;
-}
-export interface BrokerSettings extends PolicySettings {
-  readonly version: string;
-  readonly nodes: readonly { readonly name: string; readonly running: boolean }[];
-  readonly exchanges: readonly { readonly name: string; readonly arguments: Readonly<Record<string, unknown>> }[];
-  readonly users: readonly string[];
-  readonly rights: readonly PermissionInfo[];
-  readonly topics: readonly { readonly user: string; readonly exchange: string }[];
-  readonly flags: readonly { readonly name: string; readonly state: string }[];
-}
 
 /** The name of the default exchange in permissions; in AMQP it is ''. */
 const DEFAULT_EXCHANGE = 'amq.default';

@@ -10,10 +10,11 @@ import { parseRedisUrl, type RedisAddress } from '../../../../base/redis/address
 import { openManagement, vhostOf } from '../../../../modules/tenancy/server-users/management.js';
 import type { PolicyInfo } from '../../../../modules/tenancy/server-users/policies.js';
 import { ADDRESSES_UNCHECKED, addressFinding, type ExchangePolicy } from './address-finding.js';
-import { type BrokerSettings, brokerSettingsFindings } from './broker-findings.js';
+import { brokerSettingsFindings } from './broker-findings.js';
 import type { Finding } from './findings.js';
 import { type Limits, limitFindings } from './limit-findings.js';
 import type { Needs } from './needs.js';
+import type { BrokerSettings } from './queue-findings.js';
 import { notChecked } from './report.js';
 
 const check = 'broker settings';

@@ -2,9 +2,26 @@
 import { singleQuoted } from '../../../../base/shell-quote.js';
 import { list } from '../../../../base/wording.js';
 import type { PolicyInfo } from '../../../../modules/tenancy/server-users/policies.js';
+import type { PolicySettings } from '../../../../modules/views/overview/policy-rules.js';
 import { isDeleting, type QueueInfo } from '../../../../modules/views/overview/policy-rules.js';
-import type { BrokerSettings } from './broker-findings.js';
 import type { Finding } from './findings.js';
+
+export interface PermissionInfo {
+  readonly user: string;
+  readonly configure: string;
+  readonly write: string;
+  readonly read: string;
+}
+
+export interface BrokerSettings extends PolicySettings {
+  readonly version: string;
+  readonly nodes: readonly { readonly name: string; readonly running: boolean }[];
+  readonly exchanges: readonly { readonly name: string; readonly arguments: Readonly<Record<string, unknown>> }[];
+  readonly users: readonly string[];
+  readonly rights: readonly PermissionInfo[];
+  readonly topics: readonly { readonly user: string; readonly exchange: string }[];
+  readonly flags: readonly { readonly name: string; readonly state: string }[];
+}
 
 /** RabbitMQ's default consumer timeout. */
 const CONSUMER_TIMEOUT_MS = 1_800_000;

@@ -8,19 +8,11 @@ import type { CoreKeys } from '../../../../core/catalog.js';
 import { replies } from '../../../../core/tasks/queries/reading.js';
 import type { RoutingMode } from './contract.js';
 import type { RoutingKeys } from './keys.js';
-import type { RoutingStats } from './rules.js';
+import type { Learned, RoutingStats } from './rules.js';
 
 export interface SetMode {
   readonly mode: RoutingMode;
   readonly by: string;
-}
-
-/** The percentage of tasks to route by cost, and the cost of a task at each agent. */
-export interface Learned {
-  readonly share: number | 'off';
-  readonly costs: ReadonlyMap<string, number>;
-  /** Applies instead to the tasks that have this label. Those with another value are routed by load. */
-  readonly byLabel?: { readonly label: string; readonly values: ReadonlyMap<string, Omit<Learned, 'byLabel'>> };
 }
 
 /** The agent selected for an attempt, and the agent with the lowest learned cost. */

@@ -5,7 +5,14 @@
 // depends on load and chance, not on the task, so the two groups are comparable.
 
 import type { Routing, RoutingMode } from './contract.js';
-import type { Learned } from './redis-store.js';
+
+/** The percentage of tasks to route by cost, and the cost of a task at each agent. */
+export interface Learned {
+  readonly share: number | 'off';
+  readonly costs: ReadonlyMap<string, number>;
+  /** Applies instead to the tasks that have this label. Those with another value are routed by load. */
+  readonly byLabel?: { readonly label: string; readonly values: ReadonlyMap<string, Omit<Learned, 'byLabel'>> };
+}
 
 /** The attempts an agent needs before it can be preferred. */
 const MIN_AGENT_ATTEMPTS = 5;

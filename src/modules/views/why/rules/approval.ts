@@ -2,13 +2,9 @@
 
 import { APPROVAL } from '../../../../core/queue/task/rules/reserved-keys.js';
 import { type Answerable, answerCommand, approveCommand } from '../../../../core/tasks/approvals/command.js';
-import type { ApprovalQuestion, DataTerms } from '../../../../core/tasks/approvals/contract.js';
+import type { DataTerms } from '../../../../core/tasks/approvals/contract.js';
+import type { OpenApproval } from './snapshot.js';
 import { commandText, inFull, type StoredTaskSnapshot, type WhySnapshot } from './snapshot.js';
-
-export interface OpenApproval extends Pick<ApprovalQuestion, 'key' | 'question'>, DataTerms {
-  readonly task: string;
-  readonly path?: string | undefined;
-}
 
 /** The approval whose question is shown for a suspended task. It may be that of the task which asks for more budget. */
 export function shownApproval({ task, budgetAsk, question, dataTerms }: StoredTaskSnapshot): OpenApproval | undefined {

@@ -10,9 +10,9 @@ import { offers } from '../../../../core/registry/contract.js';
 import { approveCommand } from '../../../../core/tasks/approvals/command.js';
 import { forcingCommand, remedyCommand } from '../../../../core/tasks/replay/advice.js';
 import type { WhyAction, WhyReason } from '../../tasks/contract.js';
-import { type OpenApproval, shownApproval } from './approval.js';
+import { shownApproval } from './approval.js';
 import { needsManager } from './limited.js';
-import type { StoredTaskSnapshot, WhySnapshot } from './snapshot.js';
+import type { OpenApproval, StoredTaskSnapshot, WhySnapshot } from './snapshot.js';
 
 interface Help {
   readonly hint?: string;

@@ -13,13 +13,17 @@ import type { CancelMark } from '../../../../core/queue/graph/cancellation/store
 import type { FailedReply } from '../../../../core/queue/replies/store.js';
 import type { AgentRecord } from '../../../../core/registry/contract.js';
 import type { Pause } from '../../../../core/registry/store.js';
-import type { DataTerms } from '../../../../core/tasks/approvals/contract.js';
+import type { ApprovalQuestion, DataTerms } from '../../../../core/tasks/approvals/contract.js';
 import type { Task } from '../../../../core/tasks/contract.js';
 import type { Whereabouts } from '../../../../core/tasks/pending.js';
 import { errorLine } from '../../../../core/tasks/rules/error-line.js';
 import type { OutageWait } from '../../../../core/worker/outages/waits.js';
 import type { QueuePosition, WhyAction, WhyReason } from '../../tasks/contract.js';
-import type { OpenApproval } from './approval.js';
+
+export interface OpenApproval extends Pick<ApprovalQuestion, 'key' | 'question'>, DataTerms {
+  readonly task: string;
+  readonly path?: string | undefined;
+}
 
 /** `facts`: the numbers and names in the sentence, for programs. */
 export interface Why {
