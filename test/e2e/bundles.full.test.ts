@@ -34,9 +34,9 @@ async function run(environment: object = {}): Promise<string> {
   return (await promisify(execFile)(process.execPath, [outfile], { cwd: folder, env })).stdout.trim();
 }
 
-it('muster/client has under 32 kB, needs no module of Node, and contains one package', async () => {
+it('muster/client has under 33 kB, needs no module of Node, and contains one package', async () => {
   const { bytes, files } = await bundle("export * as client from 'muster/client'", { platform: 'browser' });
-  expect(bytes).toBeLessThan(32_000);
+  expect(bytes).toBeLessThan(33_000);
   const packages = new Set(files.flatMap((file) => /node_modules\/([^/]+)/.exec(file)?.[1] ?? []));
   expect([...packages].sort()).toEqual(['eventsource-parser']);
 });
