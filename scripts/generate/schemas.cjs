@@ -198,7 +198,7 @@ function main() {
     topology: require('../../src/base/bus/topology.js'),
     events: require('../../src/app/catalog.js'),
     api: require('../../src/interfaces/api/api.js'),
-    redaction: require('../../src/base/telemetry/redact.js'),
+    redaction: require('../../src/base/telemetry/redact-text.js'),
     version: require('../../package.json').version,
   });
   mkdirSync(join(root, 'schemas'), { recursive: true });

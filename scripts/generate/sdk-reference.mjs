@@ -31,7 +31,7 @@ const FEATURE = new RegExp(`/src/(${FEATURE_SOURCES.join('|')})`);
 const INTERNAL = /^(Client\.(instance|onBehalfOf)|RunningAgent\.start|Self\.process|MemoryWorld\.(?!clock$)\w+)$/;
 /** Types without a section: internals, and helpers that only compute other types. */
 const OPAQUE =
-  /^(Instance|Config|Ports|Printable|Generated|BaseEntry|Clock|Random|Memory(?!World$)\w+|CapabilityContract|ResultOf|Bytes|Json|Checked|Named|McpTools|Chunks|Sending|MusterEvents)$/;
+  /^(Instance|Config|Ports|Printable|Generated|BaseEntry|Clock|Random|Memory(?!World$)\w+|CapabilityContract|ResultOf|Bytes|Json|Checked|Named|McpTools|Chunks|Sending|MusterEvents|Temporal\w+|WithDurations|PlainTimes)$/;
 /** Programs never call the constructors of the other classes. */
 const CONSTRUCTED = /Error$|^(Manual\w+|MemoryWorld|Chance|MusterSaver)$/;
 

@@ -62,7 +62,7 @@ function commonFirst(subject: string, common: readonly string[], head: string[],
   return `${section('Common', common)}\n${section('Other', others)}`;
 }
 
-it('docs/reference/settings.md lists every setting with its default', () => {
+it('docs/reference/settings.md lists every setting that has an effect, with its default', () => {
   const { properties } = z.toJSONSchema(settings, { io: 'output' }) as {
     properties: Record<string, Record<string, unknown>>;
   };
@@ -73,6 +73,7 @@ it('docs/reference/settings.md lists every setting with its default', () => {
   };
   const rows = new Map<string, string[]>();
   for (const [name, setting] of Object.entries(properties)) {
+    if (setting.description === 'Has no effect.') continue;
     const preset = setting.default === undefined || setting.default === '' ? '' : `\`${setting.default}\``;
     rows.set(name, [`\`${name}\``, kind(setting), preset, String(setting.description)]);
   }

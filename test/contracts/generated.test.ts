@@ -5,7 +5,7 @@ import Ajv2020 from 'ajv/dist/2020';
 import addFormats from 'ajv-formats';
 import * as events from '../../src/app/catalog.js';
 import * as topology from '../../src/base/bus/topology.js';
-import * as redaction from '../../src/base/telemetry/redact.js';
+import * as redaction from '../../src/base/telemetry/redact-text.js';
 import * as api from '../../src/interfaces/api/api.js';
 import * as contracts from './published/contracts.js';
 

@@ -13,7 +13,6 @@ import { poolOf, rosterLoginOf } from '../../base/process/roster-login.js';
 import { createHandlerLog } from '../../base/telemetry/handler-log.js';
 import { redactorFor } from '../../base/telemetry/own-secrets.js';
 import { type Cancel, sleep } from '../../base/time/clock.js';
-import { plainTime } from '../../base/time/temporal.js';
 import { validate } from '../../base/validation/validate.js';
 import { outsideWork } from '../../core/context/running-work.js';
 import type { KeptBroadcasts } from '../../core/messaging/requests/kept-broadcasts.js';
@@ -121,7 +120,7 @@ export class RunningAgent implements AsyncDisposable {
       capacity: this.capacity,
       reserveP0: this.#reserved,
       drain: options.fetchMode ?? 'auto',
-      ackAfterMs: plainTime(options.ackAfterMs, 'ackAfterMs'),
+      ackAfterMs: options.ackAfterMs,
       attempt: {
         agentId: id,
         instance: instance.id,

@@ -1,7 +1,6 @@
 // The options of an agent, and the card with which it describes itself in the registry.
 
 import type { DefaultsLevel } from '../../base/defaults.js';
-import type { Duration } from '../../base/time/temporal.js';
 import type { NamesOf } from '../../base/validation/options.js';
 import type { AgentCard } from '../registry/contract.js';
 import type { DrainMode } from './intake/pace.js';
@@ -57,7 +56,7 @@ export interface AgentOptions {
    * A delivery is acknowledged to RabbitMQ after this time even if its task is still running. From then on, the lease
    * in Redis protects the task. Default: 10 min (RabbitMQ closes the channel after 30 min).
    */
-  readonly ackAfterMs?: Duration;
+  readonly ackAfterMs?: number;
 }
 
 export const AGENT_OPTIONS: NamesOf<AgentOptions> = {
