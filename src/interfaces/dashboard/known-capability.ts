@@ -2,9 +2,10 @@
 
 import type { Task } from '../../core/tasks/contract.js';
 import type { CapabilityOffer } from '../../modules/views/offers/contract.js';
-import { get } from './api.js';
+import { caller, get } from './api.js';
 import { confirmed } from './components.js';
-import { isScoped } from './scope/scope.js';
+
+export const mayReadOffers = (): boolean => caller.value?.scope?.tenants === undefined;
 
 /** The URL of the offer for a task with these fields. */
 export function offerUrl(
@@ -16,9 +17,9 @@ export function offerUrl(
   return `/api/v1/capabilities/${encodeURIComponent(capability)}/offer?${query}`;
 }
 
-/** Asks first if no agent is known to offer it. Scoped credentials cannot read the agents, so they are always asked. */
+/** Asks first if no agent is known to offer it. A tenant's credentials cannot know that, so they are always asked. */
 export async function maySendTo(capability: string): Promise<boolean> {
-  if (!isScoped() && (await get<CapabilityOffer>(offerUrl(capability))).agents > 0) return true;
+  if (mayReadOffers() && (await get<CapabilityOffer>(offerUrl(capability))).agents > 0) return true;
   const text = `No agent is known to offer '${capability}'. If the name is mistyped, the tasks will wait until you move them.`;
   return confirmed(text, 'Use this name');
 }

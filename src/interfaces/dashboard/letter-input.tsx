@@ -12,11 +12,10 @@ import { Action, ask, Code, Command } from './components.js';
 import { FormControls, TextControl, useForm } from './form/form.js';
 import type { Draft } from './form/model.js';
 import { isJson, jsonIn, messageText } from './form/values.js';
-import { offerUrl } from './known-capability.js';
+import { mayReadOffers, offerUrl } from './known-capability.js';
 import { targets, unsaved } from './letter-actions.js';
 import { useLoad } from './load.js';
 import { report } from './result.js';
-import { isScoped } from './scope/scope.js';
 import type { ResponseOf } from './types.js';
 
 export type OpenLetter = ResponseOf<typeof showDeadLetter>;
@@ -26,7 +25,7 @@ export function LetterInput({ letter, reload }: { readonly letter: OpenLetter; r
   const [isEditing, setEditing] = useState(unsaved.has(id));
   // A replay keeps the task on its release, unless the form of its cause names another target.
   const isMoved = targets.has(letter.fingerprint);
-  const isChecked = task !== undefined && !isScoped();
+  const isChecked = task !== undefined && mayReadOffers();
   const stored = useLoad<Task>(isChecked ? `/api/v1/tasks/${encodeURIComponent(task)}?max_bytes=0` : undefined);
   const url = offerUrl(capability, { ...stored.data, ...(isMoved && { pinned: undefined }) });
   // A dead letter may outlive its task.

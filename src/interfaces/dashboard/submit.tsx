@@ -12,7 +12,7 @@ import { call, caller, hasRole, thisApi } from './api.js';
 import { Action, Code, ErrorMessage, WithData } from './components.js';
 import { dropDrafts, useDraft } from './drafts.js';
 import { FormControls, useForm } from './form/form.js';
-import { offerUrl } from './known-capability.js';
+import { mayReadOffers, offerUrl } from './known-capability.js';
 import { useLoad } from './load.js';
 import { patternPrograms, programs } from './programs.js';
 import { rootFieldsOf, type TaskFields, type TypedRoot } from './root-fields.js';
@@ -28,12 +28,14 @@ export const Submit = () => (
   </>
 );
 
-/** Scoped credentials cannot read the agents, so there are no schemas to build a form from. */
+/** Scoped credentials cannot list the capabilities of the fleet. */
 function SubmitInScope() {
   const { tenants, capabilities } = caller.value?.scope ?? {};
   const [capability, setCapability] = useState(capabilities?.[0] ?? '');
   const choose = ({ currentTarget }: { readonly currentTarget: { readonly value: string } }): void =>
     setCapability(currentTarget.value.trim());
+  const offer = useLoad<CapabilityOffer>(capability !== '' && mayReadOffers() ? offerUrl(capability) : undefined);
+  const isSettled = !mayReadOffers() || (offer.data ?? offer.problem) !== undefined;
   const owner = tenants && { tenant: currentTenant() };
   return (
     <>
@@ -50,11 +52,14 @@ function SubmitInScope() {
           )}
         </label>
       </form>
-      <p class="soft">Your credentials cannot read schemas, so the agent checks the input when the task starts.</p>
-      {capability !== '' && (
+      {isSettled && offer.data?.parameters === undefined && (
+        <p class="soft">No schema is available, so the agent checks the input when the task starts.</p>
+      )}
+      {capability !== '' && isSettled && (
         <Input
-          name="task"
-          schema={undefined}
+          key={mayReadOffers() ? capability : undefined}
+          name={mayReadOffers() ? `task ${capability}` : 'task'}
+          schema={offer.data?.parameters}
           send={(parameters, root) => submitTask(capability, parameters, { ...root, ...owner })}
           programs={(input, root) => programs(thisApi(), capability, input, { ...root, ...owner })}
         />

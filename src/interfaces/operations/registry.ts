@@ -310,6 +310,10 @@ const showOffer = storeQuery({
   id: 'showOffer',
   path: 'GET /api/v1/capabilities/{capability}/offer',
   role: 'viewer',
+  scope: {
+    calls: ({ capability }) => [capability],
+    refuses: (_, { tenants }) => (tenants ? "a tenant's credentials cannot read what the agents offer" : undefined),
+  },
   summary: 'Get the input schema of the release that will run a task',
   description: 'New work goes to the current release. During a canary, the schema accepts the input of either release.',
   params: z.strictObject({ capability: name }),

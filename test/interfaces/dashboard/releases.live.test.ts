@@ -76,6 +76,17 @@ describeInBrowser('the forms', () => {
     await page.getByText('Nothing was sent. Correct title.').waitFor();
   });
 
+  it('have the schema for credentials that are limited to the capability', async () => {
+    await start('biller', [capability('bill', { input: z.object({ order: z.string() }) }).handle(() => null)]);
+    const principal = { id: 'k', kind: 'key', roles: ['operator'], scope: { capabilities: ['bill'] } };
+    const scoped = await serving(client, { authenticator: { authenticate: async () => principal } as never });
+    running.push(scoped);
+    expect((await scoped.ask('GET /api/v1/capabilities/report/offer')).status).toBe(403);
+    const { page } = await visit(browser, `${scoped.api.url}/ui/submit`);
+    await button(page, 'Submit').click();
+    await page.getByText('Nothing was sent. Correct order.').waitFor();
+  });
+
   it('accept the input of either release during a canary', async () => {
     const [v3, v4] = [z.object({ name: z.string() }), z.object({ title: z.string() })];
     await start('sum-v3', [capability('sum', { input: v3 }).handle(() => null)], { release: 'v3' });
