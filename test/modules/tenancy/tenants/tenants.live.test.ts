@@ -50,9 +50,9 @@ describe('on one Redis', () => {
     expect((await muster(['submit', 'pay', '--tenant', 'ACME'], env)).err).toContain('only in case');
 
     expect(await removeTenant(w.client.instance, tenant)).toBe(true);
-    // API keys are kept, and so is their index.
+    // The index of API keys remains, and so does the time from which tenants must be created.
     const left = await w.redis.keys(`${w.keyPrefix}:budget:*tenant[:s]*`);
-    expect(left.filter((key) => !key.endsWith(':tenants:keys'))).toEqual([]);
+    expect(left.filter((key) => !/:tenants:(keys|required)$/.test(key))).toEqual([]);
     expect((await w.client.limits.get('tenant:acme'))?.rate).toBeUndefined();
   });
 });
