@@ -53,8 +53,10 @@ function Waiting({ children: tabs }: { readonly children: preact.ComponentChild 
     inbox.reload();
     if (requestsOf(item).length > 1) return;
     const place = items.indexOf(item);
-    const next = items[place + 1] === undefined ? place - 1 : place + 1;
-    list.current?.querySelectorAll('a')[next]?.focus({ preventScroll: true });
+    const next = items[place + 1] ?? items[place - 1];
+    // The list may have lost the decided request before the response has arrived.
+    const rows = [...(list.current?.querySelectorAll('a') ?? [])];
+    rows.find(({ dataset }) => dataset.item === next?.id)?.focus({ preventScroll: true });
   };
   return (
     <WithData of={inbox} title="Approvals">
@@ -78,6 +80,7 @@ function Waiting({ children: tabs }: { readonly children: preact.ComponentChild 
                       href={at(['approvals'], { cursor, item: item.id })}
                       aria-current={item.id === id}
                       data-row
+                      data-item={item.id}
                       onClick={() => detail.current?.scrollIntoView({ block: 'nearest' })}
                     >
                       <Row item={item} />
