@@ -33,7 +33,7 @@ const INTERNAL = /^(Client\.(instance|onBehalfOf)|RunningAgent\.start|Self\.proc
 const WITHOUT_EFFECT = 'Has no effect.';
 /** Types without a section: internals, and helpers that only compute other types. */
 const OPAQUE =
-  /^(Instance|Config|Ports|Printable|Generated|BaseEntry|Clock|Random|Memory(?!World$)\w+|CapabilityContract|ResultOf|Bytes|Json|Checked|Named|McpTools|Chunks|Sending|MusterEvents)$/;
+  /^(Instance|Config|Ports|Printable|Generated|BaseEntry|Clock|Random|Memory(?!World$)\w+|CapabilityContract|ResultOf|Bytes|Json|Checked|Named|McpTools|Chunks|Sending|MusterEvents|Temporal\w+|WithDurations|PlainTimes)$/;
 /** Programs never call the constructors of the other classes. */
 const CONSTRUCTED = /Error$|^(Manual\w+|MemoryWorld|Chance|MusterSaver)$/;
 
