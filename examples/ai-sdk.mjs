@@ -29,7 +29,6 @@ await using client = await connect();
 await agent('helpdesk', support).start(client);
 const task = await client.submit(support, { prompt: 'Order 7 arrived broken. Look it up and refund it.' });
 // Normally a person runs: muster task approve ID
-const approver = setInterval(() => client.approve(task), 50);
+while (!(await client.approve(task))) await new Promise((resolve) => setTimeout(resolve, 50));
 console.log(await client.result(task));
-clearInterval(approver);
 for (const { name } of await client.workflows.steps(task)) console.log(`- ${name}`);
