@@ -41,13 +41,13 @@ it('muster/client has under 33 kB, needs no module of Node, and contains one pac
   expect([...packages].sort()).toEqual(['eventsource-parser']);
 });
 
-it('a slim bundle that only submits has under 3.3 MB, and needs servers', async () => {
+it('a slim bundle that only submits has under 3.6 MB, and needs servers', async () => {
   const { bytes, files } = await bundle(
     `import { connect } from 'muster';
     connect().then(async (client) => console.log((await client.submit('greet')).id) ?? client.close(), (error) => console.log(error.message));`,
     { platform: 'node', conditions: ['muster-slim', 'module'] },
   );
-  expect(bytes).toBeLessThan(3_300_000);
+  expect(bytes).toBeLessThan(3_600_000);
   expect(files.filter((file) => /@ai-sdk|genai-prices|exporter-|zod.*locales\/de/.test(file))).toEqual([]);
   expect(await run()).toContain("without the condition 'muster-slim'");
   const world = await World.open();

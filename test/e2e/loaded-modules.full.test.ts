@@ -35,6 +35,7 @@ it('hello world loads only the exports and storage guards of optional parts', as
       'modules/storage/recovery/database.js',
       'modules/storage/retention/redis-store.js',
       'modules/storage/retention/rules.js',
+      'modules/tenancy/server-users/address-policy.js',
       'modules/tenancy/server-users/management.js',
       'modules/tenancy/server-users/policies.js',
       'modules/views/overview/deferred.js',
