@@ -5,7 +5,7 @@ import { inBatches } from '../../../base/in-batches.js';
 import { mayAccess } from '../../../core/permissions.js';
 import { totalsByCap } from '../../../core/policies/backlog/waitlist/store.js';
 import { tenantOf } from '../../../core/policies/breakers/contract.js';
-import { fleetWideBreakers, releaseOfBreaker } from '../../../core/policies/breakers/rules.js';
+import { fleetWideBreakers } from '../../../core/policies/breakers/rules.js';
 import { approvalKeyOf } from '../../../core/policies/budgets/rules.js';
 import type { StoredBudget } from '../../../core/policies/budgets/store.js';
 import type { LockState } from '../../../core/policies/locks/store.js';
@@ -274,9 +274,9 @@ async function breakerOf(
   const find = (name: string) =>
     all.find((breaker) => breaker.name === name && breaker.state?.state !== 'closed')?.state;
   const name = fleetWideBreakers(capability, tenant, release).find(find);
-  if (name !== undefined) return { ...find(name)!, tenant: tenantOf(name)?.tenant, release: releaseOfBreaker(name) };
+  if (name !== undefined) return { ...find(name)!, name, tenant: tenantOf(name)?.tenant };
   const ofService = service === undefined ? undefined : find(service);
-  return ofService && { ...ofService, service };
+  return ofService && { ...ofService, name: service!, service };
 }
 
 /** The limit at which the task waits and its position there, or undefined if it waits at none. */

@@ -127,6 +127,7 @@ describe('with the SDK', () => {
     expect(await explain(storeReader(instance), id)).toMatchObject({
       reason: 'breaker_open',
       facts: { breaker: 'forge' },
+      hint: 'muster breaker close forge --reason TEXT',
     });
     await instance.ports.breakers.close('forge', order);
     expect(await fleet.ends([id], 1000)).toEqual({ completed: 1 });

@@ -302,6 +302,7 @@ export const unfinished: readonly Case[] = [
       {
         agents: [free],
         breaker: {
+          name: 'capability:review',
           state: 'open',
           version: 1,
           since: NOW - 4000,
@@ -323,6 +324,7 @@ export const unfinished: readonly Case[] = [
       {
         agents: [free],
         breaker: {
+          name: 'capability:review',
           state: 'open',
           version: 1,
           since: NOW - 4000,

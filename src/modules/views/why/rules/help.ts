@@ -3,7 +3,6 @@
 import type { ErrorRecord } from '../../../../base/errors/record.js';
 import { BUS_ONLY } from '../../../../base/instances.js';
 import { quoteInSentence, shellQuote } from '../../../../base/shell-quote.js';
-import { fleetBreaker } from '../../../../core/policies/breakers/rules.js';
 import { RESUMED } from '../../../../core/queue/task/rules/of-workflow.js';
 import { APPROVAL, EVENT, INBOX } from '../../../../core/queue/task/rules/reserved-keys.js';
 import { offers } from '../../../../core/registry/contract.js';
@@ -141,8 +140,8 @@ function helpLimited({ task, limited, locks = [], managers }: StoredTaskSnapshot
   return needsManager(seen) && managers === 0 ? startManager() : { hint: `muster limit show ${shellQuote(seen.key)}` };
 }
 
-function helpBreaker({ breaker, task }: StoredTaskSnapshot): Help {
+function helpBreaker({ breaker }: StoredTaskSnapshot): Help {
   if (breaker === undefined) return { hint: 'muster breaker list' };
-  const name = fleetBreaker(task.capability);
-  return { hint: `muster breaker close ${name} --reason TEXT`, action: { do: 'close_breaker', breaker: name } };
+  const { name } = breaker;
+  return { hint: `muster breaker close ${shellQuote(name)} --reason TEXT`, action: { do: 'close_breaker', breaker: name } };
 }

@@ -7,7 +7,7 @@ import { mapValues } from '../../../../base/objects.js';
 import { PRIORITIES } from '../../../../base/priority.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count, list, shorten } from '../../../../base/wording.js';
-import { fleetBreaker, inRelease, tenantBreaker, triedIn } from '../../../../core/policies/breakers/rules.js';
+import { triedIn } from '../../../../core/policies/breakers/rules.js';
 import { unofferedOf } from '../../../../core/queue/deliver/rules/unoffered.js';
 import { isRunByManagers } from '../../../../core/queue/task/rules/of-managers.js';
 import { type AgentRecord, areAllLazy, busySlots, isProcessOf } from '../../../../core/registry/contract.js';
@@ -160,10 +160,7 @@ function pauseText({ pause, nowMs }: QueueSnapshot): string {
 function breakerOpen(snapshot: QueueSnapshot): Cause | undefined {
   const { breaker, task, nowMs } = snapshot;
   if (breaker === undefined) return undefined;
-  const { tenant, release, service } = breaker;
-  const name =
-    service ??
-    inRelease(tenant === undefined ? fleetBreaker(task.capability) : tenantBreaker(task.capability, tenant), release);
+  const { name, tenant, service } = breaker;
   const inMs = triedIn(breaker, nowMs);
   const why =
     breaker.reason !== undefined

@@ -79,8 +79,8 @@ export interface WhySnapshot {
   readonly pause?: Pause;
   /** The capability's circuit breaker, or that of `tenant` or `service`, unless it is closed. Times are the store's. */
   readonly breaker?: BreakerState & {
+    readonly name: string;
     readonly tenant?: string | undefined;
-    readonly release?: string | undefined;
     readonly service?: string;
   };
   /** Ready tasks of the same capability that are ahead, for P0 to P3. `atLeast`: not all tasks were read. */
