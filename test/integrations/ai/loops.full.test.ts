@@ -208,6 +208,10 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
       const id = await run(code, { budget: { tokens: 100_000 }, onBudgetSpent: 'ask' });
       expect(await world.until(world.client.task(id))).toMatchObject({ status: 'suspended' });
       expect(await world.until(world.client.budgets.get(id))).toMatchObject({ status: 'asking' });
+      const before = await world.until(world.client.budgets.get(id));
+      await world.until(world.client.budgets.raise(id, { tokens: 1_000_000 }));
+      await world.advance(2000);
+      expect((await world.until(world.client.budgets.get(id))).spent).not.toEqual(before.spent);
     });
 
     it('continues to wait for its response when another tool is rate-limited', async () => {
@@ -236,6 +240,20 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
       expect(await result(id)).toEqual(['nobody answered in time', 'nobody answered in time']);
       expect(await world.until(world.client.handoffs.list(id))).toHaveLength(2);
     });
+  });
+
+  it("does not delay the question of a budget while a tool's inner loop waits for an approval", async () => {
+    const code: Code = (ai, context) =>
+      ask(ai, 'delegate spend', {
+        delegate: toolOf(() => ask(ai, 'pay', { pay: toolOf(() => 'paid') }, ['pay'])),
+        spend: toolOf(async () => {
+          await delay(100);
+          await context.spend({ tokens: 100_000 });
+          return ask(ai, 'a', {});
+        }),
+      });
+    const id = await run(code, { budget: { tokens: 100_000 }, onBudgetSpent: 'ask' });
+    expect(await world.until(world.client.budgets.get(id))).toMatchObject({ status: 'asking' });
   });
 
   it('lends its slot while a loop inside a tool waits for an approval, and runs that tool once', async () => {

@@ -785,7 +785,9 @@ export class Attempt implements Context, Host {
   }
 
   reside(end: Suspension): Promise<void> {
-    return this.caching!.reside(end);
+    const continued = this.caching!.reside(end);
+    this.workGuard?.onWait?.(continued);
+    return continued;
   }
 
   recall(): void {

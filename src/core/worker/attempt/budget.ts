@@ -51,8 +51,8 @@ export interface AttemptBudgetDeps extends Pick<BudgetPolicyDeps, 'isResumed' | 
 /** The code of a step or of once(), or the handler outside them. */
 interface Section {
   readonly outer?: Section;
-  /** The number of calls within it that the budget has stopped. */
-  stopped: number;
+  /** The number of waits within it, including the calls that the budget has stopped. */
+  waits: number;
   /** A report from it has found the budget spent. */
   sawBudgetSpent: boolean;
 }
@@ -82,6 +82,10 @@ export class AttemptBudget {
   /** For a budget that suspends its tasks. */
   readonly guard: WorkGuard = {
     around: (work) => this.#inSection(work),
+    onWait: (ended) => {
+      const resume = this.#beginWait();
+      ended.then(resume, resume);
+    },
     beforeWork: async () => {
       this.#checkRunning();
       const stop = await this.#policy.beforeWork();
@@ -94,7 +98,7 @@ export class AttemptBudget {
   readonly #stored = new Set<string>();
   /** By id: the reservations of fixed amounts, which an interruption may charge. */
   readonly #fixed = new Map<string, Charge>();
-  readonly #handler: Section = { stopped: 0, sawBudgetSpent: false };
+  readonly #handler: Section = { waits: 0, sawBudgetSpent: false };
   readonly #sections = new Set<Section>();
   #held = 0;
 
@@ -267,19 +271,27 @@ export class AttemptBudget {
     return this.#deps.suspend(stop);
   }
 
-  /** Waits until the other sections have stored their results or are stopped too, so that they are not repeated. */
+  /** Waits until the other sections have stored their results or wait too, so that they are not repeated. */
   async #drain(): Promise<void> {
     const { clock } = this.#deps.instance.ports;
-    const stopped: Section[] = [];
-    for (let at: Section | undefined = this.#section; at !== undefined; at = at.outer) stopped.push(at);
-    for (const section of stopped) section.stopped += 1;
+    const resume = this.#beginWait();
     const until = clock.monotonic() + DRAIN_MS;
     const isWorking = (): boolean =>
-      [...this.#sections].some((section) => section.stopped === 0) || this.#deps.graph?.()?.isWorking() === true;
+      [...this.#sections].some((section) => section.waits === 0) || this.#deps.graph?.()?.isWorking() === true;
     // At least one poll, so that all stopped calls see each other.
     do await sleep(clock, DRAIN_POLL_MS);
     while (isWorking() && !this.#deps.isOver() && clock.monotonic() < until);
-    for (const section of stopped) section.stopped -= 1;
+    resume();
+  }
+
+  /** The calling section and those around it are not working until the returned function is called. */
+  #beginWait(): () => void {
+    const waiting: Section[] = [];
+    for (let at: Section | undefined = this.#section; at !== undefined; at = at.outer) waiting.push(at);
+    for (const section of waiting) section.waits += 1;
+    return () => {
+      for (const section of waiting) section.waits -= 1;
+    };
   }
 
   get #section(): Section {
@@ -288,7 +300,7 @@ export class AttemptBudget {
   }
 
   async #inSection<T>(work: () => Promise<T>): Promise<T> {
-    const section = { outer: this.#section, stopped: 0, sawBudgetSpent: false };
+    const section = { outer: this.#section, waits: 0, sawBudgetSpent: false };
     this.#sections.add(section);
     try {
       return await current.run(section, work);

@@ -42,13 +42,20 @@ export interface ResidenceDeps {
 
 /** One wait in memory. */
 class Stay {
-  readonly recalled = Promise.withResolvers<void>();
+  recalled = Promise.withResolvers<void>();
   readonly continued = Promise.withResolvers<void>();
   /** Resolves when the attempt has ended, to whether it must be settled. */
   readonly left = Promise.withResolvers<boolean>();
   hasLeft = false;
   /** Resolves to whether the task is running here again. */
   done: Promise<boolean> | undefined;
+  /** What the branches of the handler wait for, and when the first of them gives up, by the monotonic clock. */
+  readonly targets = new Set<string>();
+  until = Number.POSITIVE_INFINITY;
+  /** A branch has joined with a wait that the store does not know yet. */
+  isOutdated = false;
+  /** The handler must continue, whatever has joined. */
+  isDue = false;
 }
 
 export class Residence {
@@ -66,19 +73,28 @@ export class Residence {
 
   /**
    * Resolves when the task runs here again, which may be before the wait has ended. Never settles if the attempt ends
-   * instead. A call during a stay joins it.
+   * instead. A call during a stay joins it, and the stay then ends with either wait.
    */
   wait(end: Suspension): Promise<void> {
-    if (this.#stay === undefined) {
-      this.#stay = new Stay();
-      this.#stay.done = this.#reside(this.#stay, { ...end, resident: true, keepsLocks: true });
+    this.#stay ??= new Stay();
+    const stay = this.#stay;
+    const known = stay.targets.size;
+    const until = this.#now() + (end.afterMs ?? Number.POSITIVE_INFINITY);
+    for (const target of end.for) stay.targets.add(target);
+    if (stay.done !== undefined && (stay.targets.size > known || until < stay.until)) {
+      stay.isOutdated = true;
+      stay.recalled.resolve();
     }
-    return this.#stay.continued.promise;
+    stay.until = Math.min(stay.until, until);
+    stay.done ??= this.#reside(stay, { ...end, resident: true, keepsLocks: true });
+    return stay.continued.promise;
   }
 
   /** The wait has ended, or another branch of the handler has begun a step. */
   recall(): void {
-    this.#stay?.recalled.resolve();
+    if (this.#stay === undefined) return;
+    this.#stay.isDue = true;
+    this.#stay.recalled.resolve();
   }
 
   /** Call when the attempt has ended during a stay. Resolves to whether it can be settled. Never rejects. */
@@ -107,8 +123,9 @@ export class Residence {
       const resumed = isRecalled ? await this.#continue(stay) : undefined;
       if (resumed?.outcome === 'resumed' && !stay.hasLeft) await this.#deps.admit();
       if (resumed?.outcome === 'resumed' && !stay.hasLeft && !lifetime.isAborted) {
-        this.#stay = undefined;
+        this.#stay = stay.isOutdated && !stay.isDue ? stay : undefined;
         this.#deps.onResumed(resumed);
+        if (this.#stay !== undefined) return this.#reside(stay, this.#widen(stay, end));
         stay.continued.resolve();
         return true;
       }
@@ -128,6 +145,18 @@ export class Residence {
       offStop?.();
       forget();
     }
+  }
+
+  /** The suspension for all waits of the stay. Its branches do not continue in between, since they would join again. */
+  #widen(stay: Stay, end: Suspension): Suspension {
+    stay.isOutdated = false;
+    stay.recalled = Promise.withResolvers();
+    const afterMs = Number.isFinite(stay.until) ? Math.max(0, Math.ceil(stay.until - this.#now())) : undefined;
+    return { ...end, for: [...stay.targets], any: true, afterMs };
+  }
+
+  #now(): number {
+    return this.#deps.attempt.client.instance.ports.clock.monotonic();
   }
 
   /** Ends the attempt without an error, which the handler would take for the outcome of its wait. */

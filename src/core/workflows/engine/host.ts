@@ -33,6 +33,8 @@ export interface WorkGuard {
   around<T>(work: () => Promise<T>): Promise<T>;
   /** Call within around(), before the code. Rejects with SUSPENDED. */
   beforeWork(): Promise<void>;
+  /** The calling code waits until `ended` settles, so a suspension need not wait for it. */
+  onWait?(ended: Promise<unknown>): void;
 }
 
 export interface Host {

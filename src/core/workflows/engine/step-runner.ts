@@ -344,6 +344,7 @@ export class StepRunner {
     const work = mayReact ? this.#host.order?.begin(this.#host.client.instance.ports.clock.monotonic()) : undefined;
     if (this.#history.progress.repeats.places.size > 0) this.#overtaking.onAsked(step.name).catch(this.#deps.interrupt);
     const delivered = this.#deliveries.ask(step.name);
+    if (step.kind !== 'step') this.#host.workGuard?.onWait?.(delivered);
     const ended = within === undefined ? delivered : this.#nested.add(step, within, delivered);
     this.#asked.set(step.name, { step, ended, work });
     return ended;
