@@ -52,7 +52,9 @@ export function prepareScheduled(
 ): NewTask {
   const later = notBefore === undefined ? {} : { not_before: isoTime(notBefore) };
   const schedule = { name: spec.name, at: isoTime(moment) };
-  return prepareTask(id, { ...spec.task, ...later, schedule }, traceparent, limits, POLICIES);
+  // A task with an order key waits for the handler and the compensation of its cancelled predecessor.
+  const order = spec.overlap === 'cancel_previous' && { order_key: spec.task.order_key ?? `schedule:${spec.name}` };
+  return prepareTask(id, { ...spec.task, ...order, ...later, schedule }, traceparent, limits, POLICIES);
 }
 
 /** The budget that each task of the schedule gets, if any. */

@@ -48,11 +48,23 @@ export function testOrder(stage: () => Stage): void {
         expect(await stage().run('r.undo-1')).toEqual(['b']);
       });
 
-      it('do not delay a replay of the compensation', async () => {
+      it('let a replay of the compensation follow the task that has its turn, and precede the others', async () => {
         await stage().run('r', DIE);
         expect(await stage().run('r.undo-1', DIE)).toEqual(['b']);
+        await stage().submit('c', K);
         await stage().store.redrive({ id: 'r.undo-1' });
-        expect(await stage().statuses('r.undo-1', 'b')).toEqual(['ready', 'ready']);
+        expect(await stage().statuses('r.undo-1', 'b')).toEqual(['blocked', 'ready']);
+        expect(await stage().run('b')).toEqual(['r.undo-1']);
+        expect(await stage().run('r.undo-1')).toEqual(['c']);
+      });
+
+      it('do not delay a replay of the compensation for its own replayed workflow', async () => {
+        await stage().run('r', DIE);
+        await stage().run('r.undo-1', DIE);
+        await stage().run('b');
+        await stage().store.redrive({ id: 'r' });
+        await stage().store.redrive({ id: 'r.undo-1' });
+        expect(await stage().status('r.undo-1')).toBe('ready');
       });
 
       it('can be given up by the compensation, and by no other task', async () => {

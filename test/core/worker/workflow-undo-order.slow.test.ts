@@ -33,6 +33,14 @@ it.each(['fails', 'is cancelled'])('holds the key while a workflow that %s is un
   expect(effects).toEqual(['book 1', 'undo 1', 'book 2']);
 });
 
+it("undoes the occurrence that a schedule's cancel_previous has cancelled before it starts the next", async () => {
+  await offer(booking(slowUndo, () => false));
+  const task = { capability: 'booking', parameters: 1 };
+  await world.until(world.client.schedules.add({ name: 'book', every_ms: 20_000, overlap: 'cancel_previous', task }));
+  await world.advance(55_000);
+  expect(effects.slice(0, 3)).toEqual(['book 1', 'undo 1', 'book 1']);
+});
+
 it.each([
   ['misses its deadline while it sleeps', 0, () => ({ deadlineAt: new Date(world.clock.now() + 10_000) })],
   ['misses its deadline in a step', 20_000, () => ({ deadlineAt: new Date(world.clock.now() + 10_000) })],

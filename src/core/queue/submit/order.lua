@@ -5,7 +5,8 @@
 -- among their open waits. Positions come from one counter, so a task never precedes a task that it depends on.
 --
 -- A workflow that fails or is cancelled passes its key to its compensation task. That task has the position FIRST, so it
--- holds back the others and never waits for them: a replayed workflow may be waiting for it.
+-- holds back the others. Only its replay waits, for a task that has had its turn meanwhile. That excludes its own replayed
+-- workflow, which waits for it.
 
 -- @include core/queue/task/common
 
@@ -13,6 +14,8 @@ local WAIT = '#order'
 -- Must match MAX_PER_ORDER_KEY in rules/order.ts.
 local MAX_TASKS = 10000
 local FIRST = '-1'
+-- After a head that keeps its turn, and before all other tasks.
+local NEXT = '0.5'
 
 local function head_of(key) return redis.call('ZRANGE', KEY.orderQueue(key), 0, 0)[1] end
 local function is_last(id, key) return redis.call('ZRANGE', KEY.orderQueue(key), -1, -1)[1] == id end
@@ -31,13 +34,20 @@ local function wait_unless_head(id, key)
   return not is_head
 end
 
+local function undoes(id, workflow)
+  local body = redis.call('GET', KEY.body(id))
+  return body and string.find(body, '"parameters":{"$undo":"' .. workflow .. '"', 1, true) ~= nil
+end
+
 -- Returns a reopened task to its original position. A head that is no longer blocked keeps its turn, by position 0.
-local function rejoin(id)
+local function rejoin(id, is_inherited)
   local task = HMGET(KEY.task(id), TASK.order_key, TASK.order_position)
   local queue, head = KEY.orderQueue(task.order_key), head_of(task.order_key)
   local state = head and state_of(head)
-  if not is_final(state) and state ~= 'blocked' then redis.call('ZADD', queue, 0, head) end
-  redis.call('ZADD', queue, task.order_position, id)
+  local has_turn = head and not is_final(state) and state ~= 'blocked'
+  if has_turn then redis.call('ZADD', queue, 0, head) end
+  local waits = has_turn and task.order_position == FIRST and not is_inherited and head ~= id and not undoes(id, head)
+  redis.call('ZADD', queue, waits and NEXT or task.order_position, id)
   if not wait_unless_head(id, task.order_key) and state == 'blocked' and wait_unless_head(head, task.order_key) then
     stop_asking(head, redis.call('HGET', KEY.task(head), TASK.approval))
   end
@@ -70,10 +80,9 @@ end
 
 -- Call before the blocked task `id` is released because `workflow` has ended without a result, and before `advance`.
 local function inherit(id, workflow, key)
-  local body = redis.call('GET', KEY.body(id))
-  if not body or not string.find(body, '"parameters":{"$undo":"' .. workflow .. '"', 1, true) then return false end
+  if not undoes(id, workflow) then return false end
   redis.call('HSET', KEY.task(id), TASK.order_key, key, TASK.order_position, FIRST)
-  rejoin(id)
+  rejoin(id, true)
   return true
 end
 
