@@ -1,16 +1,17 @@
 // Emits answers and tool results to the task's stream, as chunks of the AI SDK's UI message stream.
 
-import { errorMessage, propertyOf } from '../../base/errors/record.js';
+import { errorMessage, PUBLIC_CODE, propertyOf } from '../../base/errors/record.js';
 import { redactText } from '../../base/telemetry/redact.js';
 import { type Context, outputOf, type Steps } from '../../core/adapter/index.js';
 import { GAP, LOST, SUBTASK } from '../../core/data/output/markers.js';
+import { TOOL_FAILED } from '../../core/data/output/public-errors.js';
 import { enclosingCall } from './enclosing.js';
 import { asJson } from './exact.js';
 import { fitted, MAX_DELTA, shrunk } from './fit.js';
 import { parsedInput, streamIdOf } from './history/tool-calls.js';
-import { FAILED } from './history/tool-failures.js';
 import { conversationOf } from './in-chat.js';
 import type { Part, ToolCallPart } from './protocol.js';
+import { isClosingText } from './web/closing.js';
 
 /** Readers infer the reasons 'stop' and 'tool-calls' from the answer. */
 const UNUSUAL_REASONS: readonly unknown[] = ['length', 'content-filter', 'error', 'other'];
@@ -122,11 +123,16 @@ export const toolError = (toolCallId: string, error: unknown): Part => ({
   type: 'tool-output-error',
   toolCallId,
   errorText: redactText(errorMessage(error)).slice(0, MAX_DELTA),
+  ...(isPublicError(error) && { isPublic: true }),
 });
+
+/** Whether the text of a tool's error may reach a page. See withPublicToolError(). */
+export const isPublicError = (error: unknown): boolean =>
+  isClosingText(error) || String(propertyOf(error, 'code')).startsWith(PUBLIC_CODE);
 
 /** What readers get for a call that the SDK has rejected. Its own text lists all tools, or quotes a schema. */
 export const shownRejection = (context: Context, text: unknown): unknown =>
-  conversationOf(context) === undefined ? text : FAILED;
+  conversationOf(context) === undefined ? text : TOOL_FAILED;
 
 /** Emits the error with which the SDK has answered a tool call. A chat cannot continue while a call has no result. */
 export async function reportRejected(

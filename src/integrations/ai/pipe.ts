@@ -60,6 +60,8 @@ export class Pipe implements RunWatcher {
   /** Those whose input has come out. */
   readonly #complete = new Set<string>();
   readonly #keptFromPage = new Map<string, boolean | Promise<boolean>>();
+  /** The calls whose errors are meant for the page. */
+  readonly #publicErrors = new Set<string>();
   readonly #blocks = new Map<string, Block>();
   /** Called after each chunk. */
   readonly #listeners = new Set<() => void>();
@@ -172,6 +174,10 @@ export class Pipe implements RunWatcher {
     this.#keptFromPage.set(streamId, isKept);
   }
 
+  showError(streamId: string): void {
+    this.#publicErrors.add(streamId);
+  }
+
   hasShown(streamId: string): boolean {
     return this.#complete.has(streamId);
   }
@@ -260,7 +266,8 @@ export class Pipe implements RunWatcher {
     };
     const error = isRejected &&
       'errorText' in chunk && { errorText: shownRejection(this.#steps.context, chunk.errorText) };
-    return { ...chunk, toolCallId: streamId, ...mark, ...error };
+    const isPublic = 'errorText' in chunk && this.#publicErrors.has(streamId);
+    return { ...chunk, toolCallId: streamId, ...mark, ...error, ...(isPublic && { isPublic }) };
   }
 
   /** A deployment may have made a call invalid whose input is already shown. */

@@ -101,7 +101,7 @@ function chunksOf(source: unknown, errors: Map<unknown, unknown>): AsyncIterable
     errors.set(errorText, error);
     return errorText;
   };
-  // The next turn must tell the model the same about a tool's error as this one, or a provider may reject its reasoning.
+  // The stream has the error that the model was told. The projection of each reader decides who sees it.
   const options = { sendSources: true, redactToolErrors: false, onError };
   if (typeof convert === 'function') return withoutSecrets(convert.call(source, options));
   if (Symbol.asyncIterator in Object(source)) return source as AsyncIterable<Part>;

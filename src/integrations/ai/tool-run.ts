@@ -24,7 +24,7 @@ import {
 import { CHAT_SOURCE } from '../../core/queue/task/untrusted/contract.js';
 import { afterWait, inRound, type Round } from './aborts.js';
 import { uniqueCallId } from './call-ids.js';
-import { Chunks, linkSubtask, toolError, toolOutput } from './chunks.js';
+import { Chunks, isPublicError, linkSubtask, toolError, toolOutput } from './chunks.js';
 import { enclosingCall, inCall } from './enclosing.js';
 import { asJson, copyOf, type Exact, fingerprintOf, fromExact, isPlain, toExact } from './exact.js';
 import { outcomeOfStep, parsedInput, streamIdOf } from './history/tool-calls.js';
@@ -351,6 +351,7 @@ export class ToolRun {
     const { context } = steps;
     const failure = conversationOf(context) && !call.round?.signal?.aborted && toolFailureOf(errorRecord(error));
     const shown = failure ? errorForUser(failure.forUser, error) : error;
+    if (call.streamId !== undefined && isPublicError(shown)) call.pipe?.showError(call.streamId);
     const effects = await this.#report((id) => toolError(id, shown), this.#effects());
     if (failure || effects) call.told = (failure ? failure.forModel : errorMessage(error)) + (effects ?? '');
     return shown;

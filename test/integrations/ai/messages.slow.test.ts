@@ -28,6 +28,7 @@ import { policyOf } from '../../../src/modules/storage/retention/rules.js';
 import { eventually } from '../../support/eventually.js';
 import { itUnless } from '../../support/skip.js';
 import { type Reply, scripted, toolOf } from './scripted.js';
+import { streaming } from './streamed.js';
 import { AI_VERSION } from './version.js';
 
 type Code = (ai: Durable, flow: Flow) => Promise<unknown>;
@@ -122,6 +123,42 @@ async function nextRequests(parts: readonly UiPart[]) {
   }
   return { anthropic: bodies[0]!.messages!, openai: bodies[1]!.input! };
 }
+
+describe.each(['emit', 'ai.stream()'])("with %s, a tool's error", (how) => {
+  async function read(code: string) {
+    const model = streaming(
+      (round) => (round === 0 ? { reasoning: 'First', calls: [['fail', {}]] } : { reasoning: 'Then', text: 'Sorry' }),
+      () => undefined,
+    );
+    const fail = toolOf(() => Promise.reject(Object.assign(new Error('no row for ann'), { code })));
+    const task = await start(async (ai) => {
+      const call = () =>
+        streamText({
+          model: ai.model(model, { emit: how === 'emit' }),
+          tools: ai.tools({ fail }),
+          prompt: 'Go',
+          stopWhen: stepCountIs(5),
+        });
+      return how === 'emit' ? call().text : ai.stream(call);
+    });
+    const { parts } = await watch(task).done;
+    const signed = parts.filter(({ type, providerMetadata }) => type === 'reasoning' && providerMetadata !== undefined);
+    const events = await (await client.streamResponse(task)).text();
+    return { shown: outline(parts), signed: signed.map(({ text }) => text), events, task };
+  }
+
+  it('is hidden from a page, which then gets no signature that covers it', async () => {
+    const { shown, signed, events, task } = await read('DB_ERROR');
+    expect([shown, signed]).toEqual([['First', 'tool-fail The tool failed.', 'Then', 'Sorry'], ['First']]);
+    expect(events).not.toContain('no row');
+    expect(JSON.stringify(await Array.fromAsync(client.stream(task)))).toContain('no row');
+  });
+
+  it('is shown if its code is public', async () => {
+    const { shown, signed } = await read('PUBLIC_NOT_FOUND');
+    expect([shown[1], signed]).toEqual([expect.stringMatching(/no row for ann$/), ['First', 'Then']]);
+  });
+});
 
 describe('an ending', () => {
   afterAll(() => void Reflect.deleteProperty(globalThis, 'AI_SDK_LOG_WARNINGS'));
@@ -365,7 +402,7 @@ describe('a sub-agent', () => {
     const { done, approval } = watch(await start(asTask, { subtask: streamed }), { tree: 'tools' });
     await client.cancel((await approval()).task);
     expect(outline((await done).parts)).toEqual([
-      expect.stringMatching(/^tool-billing .*cancelled/),
+      'tool-billing The tool failed.',
       [expect.stringMatching(/^tool-refund .*was not called/)],
       'data-approval withdrawn',
       'after billing',

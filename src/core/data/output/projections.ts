@@ -8,7 +8,7 @@ import type { FeedEntry } from '../../messaging/events/redis-store.js';
 import type { Detail } from '../../ports/exposure/contract.js';
 import type { StreamEntry } from './contract.js';
 import { BUDGET, isMarker, PIECE, underOf } from './markers.js';
-import { messageForUser, withPublicEntry, withPublicErrors } from './public-errors.js';
+import { messageForUser, withPublicEntry, withPublicErrors, withPublicToolError } from './public-errors.js';
 
 export interface Projection {
   /** Whether secrets in the payloads of responses and events are hidden. */
@@ -43,8 +43,8 @@ export function redactChunk<Chunk>(chunk: Chunk): Chunk {
 /** A secret that is split between the pieces of a large chunk cannot be recognized. */
 export const isPiece = (entry: StreamEntry): boolean => entry.type === 'chunk' && Object(entry.data).type === PIECE;
 
-/** The users of an application, whose page renders tool calls. An error's message may describe its internals. */
-export const APPLICATION_USER: Projection = {
+/** The users of a chat, which has worded the errors of its tools for them. */
+export const CHAT_USER: Projection = {
   redacts: true,
   entry(entry) {
     if (entry.type === 'chunk') return { ...entry, data: redactChunk(entry.data) };
@@ -54,12 +54,19 @@ export const APPLICATION_USER: Projection = {
   },
 };
 
+/** The users of an application, whose page renders tool calls. An error's message may describe its internals. */
+export const APPLICATION_USER: Projection = {
+  redacts: true,
+  entry: (entry) =>
+    CHAT_USER.entry(entry.type === 'chunk' ? { ...entry, data: withPublicToolError(entry.data) } : entry),
+};
+
 /** The callers of an exposed capability get the answer. How a model arrived at it is withheld, except for `revealed`. */
 export const guestProjection = (revealed: readonly Detail[] = []): Projection => ({
   redacts: true,
   entry(entry) {
     if (entry.type !== 'chunk') return APPLICATION_USER.entry(entry);
-    const data = chunkForGuest(redactChunk(entry.data), revealed);
+    const data = chunkForGuest(redactChunk(withPublicToolError(entry.data)), revealed);
     return data === undefined ? undefined : { ...entry, data };
   },
 });

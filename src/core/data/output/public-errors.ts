@@ -23,6 +23,7 @@ const MESSAGES_FOR_USERS: ReadonlyMap<unknown, string> = new Map([
 ]);
 
 const FAILED = 'The task failed.';
+export const TOOL_FAILED = 'The tool failed.';
 export const messageForUser = (code: string | undefined, otherwise = FAILED): string =>
   MESSAGES_FOR_USERS.get(code) ?? otherwise;
 
@@ -47,6 +48,13 @@ const NOTES: ReadonlySet<string> = new Set(['tool_errors', 'warnings', 'logs']);
 
 const isErrorChunk = (data: unknown): boolean =>
   isRecord(data) && 'errorText' in data && /^(tool-\w+-)?error$/.test(String(data.type));
+
+/** Its writer sets `isPublic` if the text is meant for callers. The error of a provider's own tool is that provider's result. */
+export function withPublicToolError<Chunk>(chunk: Chunk): Chunk {
+  const { type, isPublic, providerExecuted } = Object(chunk);
+  const isInternal = type === 'tool-input-error' || (type === 'tool-output-error' && providerExecuted !== true);
+  return isInternal && isPublic !== true ? { ...chunk, errorText: TOOL_FAILED } : chunk;
+}
 
 /** A copy of stored records, or of a response, as the credentials of a tenant see it. */
 export function withPublicErrors<T>(value: T): T {

@@ -1,11 +1,10 @@
 // What a model and an end user are told about a tool call that has no result. Pure functions.
 import type { ErrorRecord } from '../../../base/errors/record.js';
-import { messageForUser } from '../../../core/data/output/public-errors.js';
+import { messageForUser, TOOL_FAILED } from '../../../core/data/output/public-errors.js';
 import { type RecordedCall, withInner } from './tool-calls.js';
 
 const MAX_VALUE_CHARS = 4000;
 const MAX_CALLS = 100;
-export const FAILED = 'The tool failed.';
 /** The messages of these errors quote a provider, or the failure of another task. */
 const INTERNAL = /^(STEP_FAILED|TASK_(DEAD|CANCELLED)|REQUEST_FAILED|MODEL_(CALL_FAILED|TIMED_OUT)|STREAM_FAILED)$/;
 
@@ -21,8 +20,8 @@ export function toolFailureOf(error: ErrorRecord): ToolFailure {
   if (error.code === 'TOOL_FAILED') return { forUser: error.message.split('\n')[0]!, forModel: error.message };
   const chain: ErrorRecord[] = [];
   for (let at: ErrorRecord | undefined = error; at !== undefined; at = at.cause) chain.push(at);
-  if (!chain.some(({ code }) => INTERNAL.test(code))) return { forUser: FAILED, forModel: error.message };
-  const forUser = messageForUser(chain[1]?.code, FAILED);
+  if (!chain.some(({ code }) => INTERNAL.test(code))) return { forUser: TOOL_FAILED, forModel: error.message };
+  const forUser = messageForUser(chain[1]?.code, TOOL_FAILED);
   // A subtask that rejects its input on purpose says what its caller can change.
   const { code, name = code, message } = chain.at(-1)!;
   const isRejection = chain.length === 2 && (name === 'NonRetryableError' || code === 'INVALID_INPUT');

@@ -5,6 +5,7 @@ import type { EndEntry, StreamEntry } from '../../../core/data/output/contract.j
 import type { End } from '../../../core/data/output/ending.js';
 import { GAP, LOST } from '../../../core/data/output/markers.js';
 import { APPLICATION_USER, type Projection, projectEntries } from '../../../core/data/output/projections.js';
+import { TOOL_FAILED } from '../../../core/data/output/public-errors.js';
 import type { OutputSource, ReadOptions } from '../../../core/data/output/reader.js';
 import { readStreamPages } from '../../../core/data/output/stream.js';
 import { Assembler } from './assembler.js';
@@ -57,6 +58,7 @@ export async function* uiChunks(
     if (entry.type === 'reset') return message.discard(entry.discard);
     return assembler.add(entry).flatMap((chunk) => message.add(chunk));
   };
+  const forPage = projection === APPLICATION_USER ? unsignedAfterHiddenError() : (chunk: UiChunk) => chunk;
   if (continues) yield message.add({ data: { type: 'start-step' }, task, segment: '' });
   const notes: UiChunk[] = [];
   const onGap = acceptsGap ? () => notes.push(LOST) : undefined;
@@ -68,7 +70,7 @@ export async function* uiChunks(
       for (const entry of projectEntries(projection, page)) {
         const chunks = translate(entry);
         for (const chunk of hiddenChunks(chunks ?? [failure(interrupted('Earlier output was discarded'))], hide))
-          out.push(chunk.type === RESET.type ? RESET : chunk);
+          out.push(chunk.type === RESET.type ? RESET : forPage(chunk));
         if (chunks === undefined || entry.type === 'end') return yield out;
       }
       if (out.length > 0) yield out;
@@ -85,6 +87,21 @@ export async function* uiChunks(
     ...hiddenChunks(closing, hide),
     failure(error ? `${error.code}: ${error.message}` : interrupted('The server ended the stream')),
   ];
+}
+
+/**
+ * A page may send its message back to the model. A provider signs a step together with what came before it, and may reject the
+ * signature if a tool's error has changed. The steps after a hidden error therefore have no metadata of the provider.
+ */
+function unsignedAfterHiddenError(): (chunk: UiChunk) => UiChunk {
+  let hasHiddenError = false;
+  let isUnsigned = false;
+  return (chunk) => {
+    hasHiddenError ||= chunk.errorText === TOOL_FAILED;
+    isUnsigned ||= hasHiddenError && chunk.type === 'start-step';
+    const { providerMetadata: _, ...unsigned } = chunk;
+    return isUnsigned ? unsigned : chunk;
+  };
 }
 
 function messageAfter(task: string, start: UiContent | undefined): UiMessage {

@@ -202,7 +202,7 @@ export class UiMessage {
     return true;
   }
 
-  #passTool(chunk: UiChunk, segment: string, out: UiChunk[]): boolean {
+  #passTool({ isPublic: _, ...chunk }: UiChunk, segment: string, out: UiChunk[]): boolean {
     const { type, approvalId, approved, input, output, preliminary } = chunk;
     const toolCallId =
       type === 'tool-approval-response'

@@ -1,6 +1,7 @@
 // Streams one turn to a page: the answers that it waits for, and then its own.
 
 import { sleep } from '../../../base/time/clock.js';
+import { CHAT_USER } from '../../../core/data/output/projections.js';
 import { hiddenParts } from '../../ai/web/hiding.js';
 import { chunksOf, type UiChunk } from '../../ai/web/parts.js';
 import { uiChunks } from '../../ai/web/read.js';
@@ -47,7 +48,7 @@ export async function* turnEvents(
   const whole = untilPageWait(
     deps,
     turn.task,
-    uiChunks(deps.output, turn.task, { ...ANSWER, start: kept, hide, signal }),
+    uiChunks(deps.output, turn.task, { ...ANSWER, start: kept, hide, signal, projection: CHAT_USER }),
   );
   for await (const event of withStatus(deps, turn.task, after === undefined ? whole : afterCall(after, whole))) {
     if (event.type === 'status') {
@@ -78,7 +79,7 @@ async function* earlierAnswers(visit: Visit, turn: Turn, signal: AbortSignal): A
     const [first] = await settleConversation(deps, conversation.id);
     if (first === undefined || first.number >= turn.number) break;
     const declines = submissionOf(turn).declines && first.number === turn.number - 1 && visit.access.user === turn.user;
-    const pages = uiChunks(deps.output, first.task, { ...ANSWER, signal });
+    const pages = uiChunks(deps.output, first.task, { ...ANSWER, signal, projection: CHAT_USER });
     for await (const chunks of untilPageWait(deps, first.task, pages)) {
       if (declines && chunks.some(({ type }) => type === 'data-approval')) await refuseWaiting(visit, first);
       yield await messagesUpTo(visit, turn, Math.min(PAGE_TURNS, turn.number - first.number + 1));
