@@ -1,6 +1,7 @@
 // Gives each integration its own stores. core/adapter/ has the services that they share.
 
 import { historiesOf } from '../core/adapter/history.js';
+import { requireCreated } from '../core/policies/budgets/tasks/unknown-tenants.js';
 import { submitTask } from '../core/tasks/client.js';
 import type { ChatDeps } from '../integrations/chat/conversations/ports.js';
 import type { Instance } from './instance.js';
@@ -24,6 +25,7 @@ export const chatDepsOf = ({ instance }: Owner): ChatDeps => ({
   isTrial: instance.ports.trials !== undefined,
   identity: () => instance.identity,
   submit: (spec, options) => submitTask(instance, spec, undefined, options),
+  requireTenant: (tenant) => requireCreated(instance.ports, tenant),
   cancelTree: (task, by) => instance.taskCommands.cancel(task, { by }),
   recover: async (task) => (await instance.backup?.recover(task)) ?? false,
 });

@@ -195,3 +195,23 @@ describe('a provider', () => {
     });
   });
 });
+
+it('fails in the route, and stores no turn, if the tenant was never created', async () => {
+  await withChat([], async ({ world }) => {
+    const { client } = world;
+    await world.until(client.tenants.create({ name: 'acme', budget: { usd: 5 } }));
+    const handler = chatHandler('desk', { client, authorize: () => ({ user: 'ann', tenant: 'acme-inc' }) });
+    const thrown = Promise.withResolvers<unknown>();
+    const route: Handler = (request) =>
+      handler(request).catch((error) => {
+        thrown.resolve(error);
+        return new Response(null, { status: 500 });
+      });
+    const page = openTab(route, { follows: false });
+    void page.chat.sendMessage({ text: 'Hi' });
+    expect(await thrown.promise.finally(page.close)).toMatchObject({
+      message: expect.stringContaining('muster tenant create acme-inc'),
+    });
+    expect(await world.until(client.tasks({}))).toEqual([]);
+  });
+});

@@ -37,6 +37,8 @@ export type Exposure =
 
 /** Begins the tenant and the limit of an outside caller whose credentials name no tenant. */
 export const GUEST_PREFIX = 'guest:';
+/** Whether the name has a form that Muster gives to an outside caller: its kind and id, or a digest of those. */
+export const isGuestKey = (name: string): boolean => /^guest:((key|token|local):[\w.-]{1,48}|\w{16,22})$/.test(name);
 
 /** The labels of a task that an outside caller started: the caller's name, and the protocol. */
 export const CALLER_LABEL = 'muster.caller';

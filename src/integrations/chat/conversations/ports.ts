@@ -25,6 +25,8 @@ export interface ChatDeps {
   readonly isTrial: boolean;
   identity(): string;
   submit(spec: SingleTaskSpec, options: { readonly id: string; readonly untrusted: Untrusted }): Promise<unknown>;
+  /** Rejects with INVALID_INPUT if the tasks of this tenant would be refused. */
+  requireTenant(tenant: string): Promise<void>;
   cancelTree(task: string, by: string): Promise<unknown>;
   /** Restores a task that Redis has lost from PostgreSQL. Resolves to whether it could. */
   recover(task: string): Promise<boolean>;

@@ -63,6 +63,8 @@ export async function send(visit: Visit, sending: Sending): Promise<Sent | undef
 async function addTurn(visit: Visit, plan: Plan): Promise<Sent> {
   const { deps, conversation, access, retentionMs } = visit;
   const { conversations } = deps;
+  // The route fails, since the page would learn only that the task has failed.
+  if (conversation.tenant !== undefined) await deps.requireTenant(conversation.tenant);
   let submission = submissionFor(visit, plan);
   if (plan.replaces === undefined) {
     const waiting = await settleConversation(deps, conversation.id);

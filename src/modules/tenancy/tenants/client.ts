@@ -57,7 +57,8 @@ export class Tenants {
     const limit = checkLimit(name, { concurrency, rate, burst });
     checkUnits(budget);
     const misspelled = await misspelling(this.#instance.ports, name);
-    if (misspelled !== undefined) throw misspelled.error;
+    // A name that work already has is no slip of this call.
+    if (misspelled !== undefined && !(await this.#hasWork(name))) throw misspelled.error;
     const created_at = new Date(clock.now()).toISOString();
     const fresh: TenantRecord = { name, budget, per, on_budget_spent, created_at, created_by: by };
     await this.#instance.ports.budgets.requireTenants();
@@ -135,6 +136,10 @@ export class Tenants {
     const record = await this.#instance.ports.tenants.find(name);
     if (record === undefined) throw TenantNotFound(name);
     return record;
+  }
+
+  async #hasWork(tenant: string): Promise<boolean> {
+    return (await this.#instance.ports.tasks.runs({ tenant, limit: 1 })).runs.length > 0;
   }
 
   /** Before a budget applies. While PostgreSQL is unavailable, the budget begins with what Redis has counted. */

@@ -164,7 +164,7 @@ describe.each(TRANSPORTS)('an agent %s', (transport) => {
     expect(ran).toEqual([]);
     await client.tenants.create({ name: 'acme-eu' });
     for (const name of ['Acme.eu', 'acme-eu']) expect((await outcome({ tenant: name })).status).toBe('completed');
-    await expect(client.tenants.create({ name: 'acme.eu' })).rejects.toThrow('only in case');
+    await expect(client.tenants.create({ name: 'acme.EU' })).rejects.toThrow('only in case');
   });
 
   it('keeps the caps that a change does not name', async () => {

@@ -81,6 +81,22 @@ describe('a tenant that was never created', () => {
     expect(await outcome(id)).toMatchObject({ status: 'completed' });
   });
 
+  it('is refused although its name begins like that of an outside caller', async () => {
+    await offer(invoice);
+    await capped();
+    const statusOf = async (tenant: string) => (await outcome(await start('invoice', 'x', { tenant }))).status;
+    expect([await statusOf('guest:acme'), await statusOf('guest:key:a1b2')]).toEqual(['dead', 'completed']);
+  });
+
+  it('can be created beside one that differs only in case, if it has work', async () => {
+    await offer(invoice);
+    await outcome(await start('invoice', 'x', { tenant: 'Initech' }));
+    await capped();
+    await expect(world.until(world.client.tenants.create({ name: 'INITECH' }))).rejects.toThrow('only in case');
+    await world.until(world.client.tenants.create({ name: 'Initech' }));
+    expect(await outcome(await start('invoice', 'x', { tenant: 'Initech' }))).toMatchObject({ status: 'completed' });
+  });
+
   it('runs while no tenant has a budget', async () => {
     await offer(invoice);
     await world.until(world.client.tenants.create({ name: 'initech', concurrency: 2 }));

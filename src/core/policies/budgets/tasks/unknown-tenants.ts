@@ -3,7 +3,7 @@
 // Invariant: once any tenant has a budget, new work runs only for tenants that were created.
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { closest } from '../../../../base/validation/closest.js';
-import { GUEST_PREFIX } from '../../../ports/exposure/contract.js';
+import { isGuestKey } from '../../../ports/exposure/contract.js';
 import type { CoreStores } from '../../../stores.js';
 import { unknownTenantText } from '../events.js';
 
@@ -19,14 +19,14 @@ interface Refusal {
 export async function misspelling({ tenants }: Stores, tenant: string): Promise<Refusal | undefined> {
   const created = await tenants.spellings(tenant);
   if (created.length === 0 || created.includes(tenant)) return undefined;
-  const why = `it differs only in case from the tenant '${created[0]}'; use that name`;
+  const why = `it differs only in case from the tenant '${created[0]}'; use that name. If it is another tenant, run 'muster tenant create ${tenant}' once it has a task, even a dead one`;
   return { error: InvalidInput(`The tenant '${tenant}'`, why), alike: created[0] };
 }
 
 /** For a tenant that is known not to be created. */
 export async function refusalOfUncreated({ tenants }: Stores, tenant: string): Promise<Refusal | undefined> {
   // Muster gives an outside caller such a tenant, and the budget of the exposed capability applies.
-  if (tenant.startsWith(GUEST_PREFIX)) return undefined;
+  if (isGuestKey(tenant)) return undefined;
   const misspelled = await misspelling({ tenants }, tenant);
   if (misspelled !== undefined) return misspelled;
   const all = await tenants.list();
