@@ -9,6 +9,7 @@ import { errorMessage } from '../../base/errors/record.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Steps } from '../../core/adapter/index.js';
+import { type Amounts, amounts } from '../../core/policies/budgets/contract.js';
 import { type McpClient, McpConnection } from './mcp-connection.js';
 import { McpCallFailed } from './models/errors.js';
 import { type Part, sdkSchema, textOf } from './protocol.js';
@@ -20,6 +21,8 @@ export interface McpOptions {
   readonly trusted?: boolean;
   /** The tools that run without an approval. All others need one, including those that the server adds later. */
   readonly allow?: readonly string[];
+  /** What one call costs, by tool, such as { search: { usd: 0.01 } }. It is reserved before the call, and charged even if that fails. */
+  readonly prices?: Readonly<Record<string, Amounts>>;
 }
 
 interface Listed {
@@ -42,7 +45,12 @@ export async function mcpTools(
   connect: () => PromiseLike<McpClient>,
   options: McpOptions,
 ): Promise<Record<string, Tool>> {
-  checkOptions('ai.mcpTools', options, { trusted: true, allow: true });
+  checkOptions('ai.mcpTools', options, { trusted: true, allow: true, prices: true });
+  const prices = validate(
+    z.record(z.string(), amounts).default({}),
+    options.prices,
+    "The option 'prices' of ai.mcpTools()",
+  );
   const allowed = validate(z.array(z.string()).default([]), options.allow, "The option 'allow' of ai.mcpTools()");
   if (typeof server !== 'string' || !/^[\w.-]{1,64}$/.test(server) || typeof connect !== 'function')
     throw InvalidInput(
@@ -55,6 +63,12 @@ export async function mcpTools(
     if (options.trusted !== true) await context.markUntrusted(`mcp:${server}`);
     return connection.tools();
   };
+  const execute = async (name: string, input: unknown, given: CallOptions): Promise<CallResult> => {
+    const tools = await offered();
+    if (!Object.hasOwn(tools, name)) throw McpCallFailed(name, 'the server no longer offers it');
+    const reservation = Object.hasOwn(prices, name) ? await context.reserve(prices[name]!) : undefined;
+    return call(tools[name]!, name, input, given).finally(() => reservation?.settle());
+  };
   // MCP_UNAVAILABLE is the only retryable error, since any other may follow an effect.
   const { retry_on: _, ...retry } = steps.policy;
   const listed = await steps.effect(await listStep(steps, listings, server), async () => listOf(await offered()));
@@ -66,7 +80,7 @@ export async function mcpTools(
         type: 'dynamic',
         needsApproval: !allowed.includes(name),
         inputSchema: sdkSchema(schema),
-        execute: async (input: unknown, options: CallOptions) => call(await offered(), name, input, options),
+        execute: (input: unknown, given: CallOptions) => execute(name, input, given),
         toModelOutput: ({ output }: { readonly output: unknown }) => modelOutputOf(output as CallResult),
         [RETRY]: retry,
       },
@@ -90,16 +104,10 @@ const listOf = (tools: Readonly<Record<string, Tool>>): Listed[] =>
     return { name, title, description, schema: inputSchema.jsonSchema };
   });
 
-async function call(
-  tools: Readonly<Record<string, Tool>>,
-  name: string,
-  input: unknown,
-  options: CallOptions,
-): Promise<CallResult> {
-  if (!Object.hasOwn(tools, name)) throw McpCallFailed(name, 'the server no longer offers it');
+async function call(tool: Tool, name: string, input: unknown, options: CallOptions): Promise<CallResult> {
   let result: CallResult;
   try {
-    result = (await tools[name]!.execute!(input, options)) as CallResult;
+    result = (await tool.execute!(input, options)) as CallResult;
   } catch (cause) {
     throw McpCallFailed(name, `${errorMessage(cause)}. The call may have taken effect`, { cause });
   }

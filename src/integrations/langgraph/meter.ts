@@ -19,7 +19,7 @@ import { cutOffText, fullContextText } from '../ai/output-limit.js';
 import { meaningOf, receivedBefore } from '../ai/provider.js';
 import type { Interruption, Meter } from '../ai/quote.js';
 import type { ReportedUsage } from '../ai/remote-contract.js';
-import { describeCall, embeddingIn, type Fields, isCutOff, usageOf } from './model-calls.js';
+import { describeCall, type Fields, isCutOff, paidCallIn, usageOf } from './model-calls.js';
 import { asOneCall, hookModels, METER_NAME, outerWatcher, refuseCall, watchCall } from './model-hooks.js';
 
 interface Call extends Omit<Bill, 'cost'> {
@@ -60,34 +60,40 @@ export function meterOfWork(work: RunningWork | undefined): ModelMeter | undefin
   return context && (meters.get(context) ?? new ModelMeter(context));
 }
 
-/** By AsyncCaller: what its first request has shown. It resolves to undefined if that was no embedding. */
-const embedders = new WeakMap<object, Promise<Description | undefined>>();
+/** By AsyncCaller: what its first request has shown. It resolves to undefined if that was no paid call. */
+const senders = new WeakMap<object, Promise<Description | undefined>>();
 
 /**
- * LangChain's embedding models share no method, so one that is not wrapped is recognized by its first response. That
- * request is charged afterwards. The others wait for it, and are reserved.
+ * LangChain's embedding models share no method, and neither do the low-level methods of chat models. Such a request is
+ * recognized by its first response, and charged afterwards. The others wait for it, and are reserved.
  */
-async function chargingEmbeddings(work: RunningWork, sender: object, send: () => Promise<unknown>): Promise<unknown> {
-  for (let first = embedders.get(sender); first !== undefined; first = embedders.get(sender)) {
+async function chargingRequests(work: RunningWork, sender: object, send: () => Promise<unknown>): Promise<unknown> {
+  for (let first = senders.get(sender); first !== undefined; first = senders.get(sender)) {
     const known = await first;
     // The first request has failed.
-    if (embedders.get(sender) !== first) continue;
-    return (known && meterOfWork(work)?.around(known, send, (sent) => embeddingIn(sent)?.usage)) ?? send();
+    if (senders.get(sender) !== first) continue;
+    if (known === undefined) return chargedAfterwards(work, await send());
+    return meterOfWork(work)?.around(known, send, (sent) => paidCallIn(sent)?.usage) ?? send();
   }
   const { promise, resolve } = Promise.withResolvers<Description | undefined>();
-  embedders.set(sender, promise);
-  let found: ReturnType<typeof embeddingIn>;
+  senders.set(sender, promise);
+  let described: Description | undefined;
   try {
     const response = await send().catch((error) => {
-      embedders.delete(sender);
+      senders.delete(sender);
       throw error;
     });
-    found = embeddingIn(response);
-    if (found !== undefined) await meterOfWork(work)?.record(found.described, found.usage);
-    return response;
+    described = paidCallIn(response)?.described;
+    return await chargedAfterwards(work, response);
   } finally {
-    resolve(found?.described);
+    resolve(described);
   }
+}
+
+async function chargedAfterwards(work: RunningWork, response: unknown): Promise<unknown> {
+  const found = paidCallIn(response);
+  if (found !== undefined) await meterOfWork(work)?.record(found.described, found.usage);
+  return response;
 }
 
 export const modelsHooked = hookModels(() => {
@@ -95,7 +101,7 @@ export const modelsHooked = hookModels(() => {
   return (
     work && {
       findMeter: () => meterOfWork(work),
-      sendOther: (sender, send) => chargingEmbeddings(work, sender, send),
+      sendOther: (sender, send) => chargingRequests(work, sender, send),
     }
   );
 });

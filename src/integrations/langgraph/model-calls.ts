@@ -86,16 +86,20 @@ export function describeEmbedding(model: object, texts: readonly string[]): Desc
   });
 }
 
-/** The model and usage of a provider's response. undefined: it has no embeddings in OpenAI's format. */
-export function embeddingIn(response: unknown): { described: Description; usage: ReportedUsage } | undefined {
+/** The model and usage of a provider's response. undefined: it is no embedding or answer in the format of OpenAI or Anthropic. */
+export function paidCallIn(response: unknown): { described: Description; usage: ReportedUsage } | undefined {
   const name = firstText(valueAt(response, 'model'));
-  const counts = ['prompt_tokens', 'promptTokens', 'total_tokens'].map((field) => valueAt(response, 'usage', field));
-  if (name === undefined || valueAt(response, 'data', '0', 'embedding') === undefined) return undefined;
-  const input = counts.map(count).find(Boolean);
+  const used = (...fields: string[]) => fields.map((field) => count(valueAt(response, 'usage', field))).find(Boolean);
+  const output = used('completion_tokens', 'output_tokens') ?? 0;
+  if (name === undefined || (output === 0 && valueAt(response, 'data', '0', 'embedding') === undefined))
+    return undefined;
+  const input = used('prompt_tokens', 'promptTokens', 'input_tokens', 'total_tokens');
+  // The next request is assumed to be as large. A model that OpenAI lacks is priced by its name.
+  const texts = [' the'.repeat(Math.min(input ?? 0, MAX_EMBEDDED_TOKENS))];
+  const { model, prompt } = describeTexts(texts, { provider: 'openai', name });
   return {
-    // The next request is assumed to be as large. A model that OpenAI lacks is priced by its name.
-    described: describeTexts([' the'.repeat(Math.min(input ?? 0, MAX_EMBEDDED_TOKENS))], { provider: 'openai', name }),
-    usage: { input, output: 0, received_bytes: 0 },
+    described: { model, prompt: { ...prompt, max_output_tokens: Math.max(1, output) } },
+    usage: { input, output, received_bytes: 0 },
   };
 }
 

@@ -145,6 +145,13 @@ describe.each(['stdio', 'http'])('over %s', (transport) => {
     },
   );
 
+  it('charges the price of a tool, and does not call it beyond the budget', async () => {
+    const code = loop(['lookUp', 'lookUp', 'lookUp'], { prices: { lookUp: { lookups: 1 } } });
+    const id = await submit(support(code), { budget: { lookups: 2 } });
+    await expect(client.result(id)).rejects.toThrow(/budget/i);
+    expect([called(), (await client.budgets.get(id)).spent.lookups]).toEqual([['lookUp', 'lookUp'], 2]);
+  });
+
   it('keeps an approval while the server is down', async () => {
     const id = await submit(support(loop(['refund'])), { retry: { base_ms: 50, factor: 1, max_attempts: 100 } });
     await suspended(id);

@@ -188,6 +188,18 @@ it('a budget stops embedding models that are new for each call, or that send the
   expect(await run(together, 1000)).toMatchObject({ error: 'BUDGET_SPENT', requests: 1, tokens: 600 });
 });
 
+it("a chat model's low-level request is charged, and is not sent beyond the budget", async () => {
+  const caller = new AsyncCaller({});
+  const completionWithRetry = () =>
+    caller.call(async () => {
+      requests++;
+      return { model: 'gpt-4o', choices: [], usage: { prompt_tokens: 500, completion_tokens: 100 } };
+    });
+  const twice = () => completionWithRetry().then(completionWithRetry);
+  expect(await run(twice, 100_000)).toMatchObject({ requests: 2, tokens: 1200 });
+  expect(await run(twice, 1000)).toMatchObject({ error: 'BUDGET_SPENT', requests: 1, tokens: 600 });
+});
+
 it('a wrapped embedding model is charged only its estimate', async () => {
   const { tokens } = await run(() => new MeteredEmbeddings(new Vectors({})).embedQuery('Hi'), 100_000);
   expect(tokens).toBeLessThan(600);

@@ -2,6 +2,7 @@
 // and
 // ${steps.vote.decision == 'approved'}. Templates only read values, and never execute code. ${'$'} is a literal dollar
 // sign, so ${'$'}{HOME} yields the string ${HOME}.
+import { changesNumber } from '../../../base/json/parse.js';
 import { mapValues } from '../../../base/objects.js';
 import { TRUTH, type Truth } from './truth.js';
 
@@ -44,7 +45,11 @@ export function parseExpression(text: string): Expression | undefined {
   };
 }
 
-const literalOf = (literal: string): unknown => (literal.startsWith("'") ? literal.slice(1, -1) : JSON.parse(literal));
+/** A number that a double cannot hold is a string, as it is in the body of a delivery. */
+function literalOf(literal: string): unknown {
+  if (literal.startsWith("'")) return literal.slice(1, -1);
+  return /\d/.test(literal) && changesNumber(literal) ? literal : JSON.parse(literal);
+}
 
 /** The expressions in a value, at any depth, without escaped dollar signs. */
 export function* expressionsIn(value: unknown): Generator<string> {

@@ -19,6 +19,8 @@ it('fills templates with values and strings, and never reads missing properties'
   const given = ['${input.n}', 'n is ${input.n}', '${input.list.0.a}', '${input.constructor}', '${!input.no}'];
   expect(fill(given, scope)).toEqual([1, 'n is 1', 'ü', null, true]);
   expect(fill({ a: '${steps.x ?? input.n}', b: "${input.list.0.a == 'ü'}" }, scope)).toEqual({ a: 1, b: true });
+  const long = ['${steps.x ?? 12345678901234567890}', '${id == 12345678901234567890}', '${steps.x ?? 0.1}'];
+  expect(fill(long, { id: '12345678901234567890' })).toEqual(['12345678901234567890', true, 0.1]);
 });
 
 // A run's input holds the whole definition, descriptions included. After any change to it, a request that is repeated
