@@ -2,6 +2,7 @@
 
 import { type ErrorRecord, errorRecord } from '../../../base/errors/record.js';
 import { inBatches } from '../../../base/in-batches.js';
+import { agentOf } from '../../../base/instances.js';
 import { mayAccess } from '../../../core/permissions.js';
 import { totalsByCap } from '../../../core/policies/backlog/waitlist/store.js';
 import { tenantOf } from '../../../core/policies/breakers/contract.js';
@@ -143,7 +144,7 @@ async function snapshotOf(stores: CoreReader, id: string, task: Task): Promise<W
     dependenciesOf(stores, task),
     task.reason?.startsWith('dependency_') === true ? firstFailure(stores, task) : quotedOrigin(stores, task),
     task.status === 'limited' ? limitOf(stores, task) : undefined,
-    task.status === 'limited' ? locksOf(stores, task) : [],
+    locksOf(stores, task),
     task.status === 'blocked' && task.risk !== undefined ? stores.risks.rule(task.capability) : undefined,
     questionOf(stores, task),
   ]);
@@ -286,8 +287,15 @@ async function limitOf({ limits }: CoreReader, task: Task): Promise<WhySnapshot[
   return seen && { seen, place: place! };
 }
 
-/** The task's locks that are currently held. */
+const MAX_LOCKS = 100;
+
+/** The held locks that a limited task needs, or the locks that a running handler waits for. */
 async function locksOf({ locks }: CoreReader, task: Task): Promise<readonly LockState[]> {
+  if (task.status === 'running' && task.agent !== undefined) {
+    const own = await locks.list({ agent: agentOf(task.agent), task: task.id }, MAX_LOCKS);
+    return own.filter(({ line }) => line.some((party) => party.task === task.id));
+  }
+  if (task.status !== 'limited') return [];
   const found = await Promise.all((task.locks ?? []).map((lock) => locks.find(lock)));
   return found.filter((state) => state !== undefined && state.holders.length > 0) as LockState[];
 }

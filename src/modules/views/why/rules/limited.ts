@@ -90,3 +90,14 @@ function explainLocks(snapshot: StoredTaskSnapshot, needs: readonly string[]): E
   const sentence = `Waiting to acquire ${list(named)}: ${partyText(holder)} has held '${first.lock}' for ${since}`;
   return { reason: 'limited', sentence, facts };
 }
+
+/** Continues the sentence about a running task whose handler waits for a lock. */
+export function awaitedLockText({ locks: [awaited] = [] }: StoredTaskSnapshot): string {
+  if (awaited === undefined) return '';
+  const [holder] = awaited.holders;
+  const which =
+    holder === undefined
+      ? 'has no holder. After a restart or failover of Redis, no lock is granted for one lease'
+      : `${partyText(holder)} holds`;
+  return `, and waits for the lock '${awaited.lock}', which ${which}`;
+}

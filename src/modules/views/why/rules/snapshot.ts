@@ -117,7 +117,7 @@ export interface WhySnapshot {
   readonly budgetAsk?: { readonly task: string; readonly key: string } | undefined;
   /** Set if the task waits for the budget of its tenant. */
   readonly tenantBudget?: StoredBudget | undefined;
-  /** The awaited locks that are currently held. */
+  /** The awaited locks. For a limited task, only those that are currently held. */
   readonly locks?: readonly LockState[];
   /** The agent lease duration and the heartbeat interval of bus-only agents, in ms. */
   readonly leaseMs: number;

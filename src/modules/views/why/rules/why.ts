@@ -20,7 +20,7 @@ import { approveText, openApprovalText, rejectionText, shownApproval } from './a
 import { budgetBelow, explainBudgetWait } from './budget.js';
 import { explainEnded } from './ended.js';
 import { eventCommand, helpFor, inboxCommand } from './help.js';
-import { explainLimited } from './limited.js';
+import { awaitedLockText, explainLimited } from './limited.js';
 import { explainOrdered } from './ordered.js';
 import { explainQueued } from './queued.js';
 import { explainReplacing } from './replacing.js';
@@ -369,7 +369,13 @@ function explainRunning(snapshot: StoredTaskSnapshot): Explained {
     };
   }
   if (!gone && (silentMs ?? 0) <= patienceMs)
-    return explainOutage(snapshot, on, facts) ?? { reason: 'running', sentence: `Running: ${on}`, facts };
+    return (
+      explainOutage(snapshot, on, facts) ?? {
+        reason: 'running',
+        sentence: `Running: ${on}${awaitedLockText(snapshot)}`,
+        facts,
+      }
+    );
   const heard = silentMs === undefined ? 'which is not registered' : `silent for ${formatDuration(silentMs)}`;
   const silent = { ...facts, silent_ms: silentMs ?? null, managers };
   if (managers === 0) {
