@@ -85,7 +85,7 @@ export class QueueCommands {
     if (backup !== undefined) await this.#deps.history.restoreCompletion(id);
     // The error of a task that ends for another reason already says why.
     const act = reason === 'cancelled_by_request' && by ? ({ act: 'cancelled', by, reason: note } as const) : undefined;
-    const how = { state, reason, note, backlogStates, seen, descendants, act } as const;
+    const how = { state, reason, note, backlogStates, seen, descendants, act, by } as const;
     let answer = await tasks.cancel(id, how);
     if (answer.outcome === 'unknown' && backup !== undefined) {
       if (await backup.hasCompleted(id)) return { cancelled: false, state: 'completed' };
@@ -94,8 +94,13 @@ export class QueueCommands {
     if (answer.outcome === 'unknown') throw TaskNotFound(id);
     if (answer.outcome === 'already_final') return { cancelled: false, state: answer.state };
     const capability = answer.capability ?? '';
+    const { isAnnounced } = answer.released;
     if (state === 'cancelled')
-      this.#deps.emitter.emit('task.cancelled', { task: id, capability, reason, ...(by !== undefined && { by }) });
+      this.#deps.emitter.emit(
+        'task.cancelled',
+        { task: id, capability, reason, ...(by !== undefined && { by }) },
+        { isAnnounced },
+      );
     else this.#deps.emitter.emit('task.dead', { task: id, capability, reason, attempt: 0, error: reason });
     await this.followEnd(id, answer, onEnded);
     return { cancelled: true, state, marked: answer.marked };
@@ -202,17 +207,18 @@ export class QueueCommands {
    * `onEnded` gets the id of each dependent that ends.
    */
   async dispatchReleased(answer: SettleAnswer, onEnded?: (id: string) => void): Promise<void> {
-    const { tasks, dispatcher } = this.#deps;
+    const { tasks, dispatcher, emitter } = this.#deps;
     for (let step: SettleAnswer = answer; ; step = await tasks.release(RELEASE, dispatcher.assigns)) {
       this.release(step.ready);
       for (const end of step.ended) {
-        const { id: task, capability, reason } = end;
+        const { id: task, capability, reason, isAnnounced } = end;
         onEnded?.(task);
         this.#deps.backup?.ended(task, capability);
+        const content = { isAnnounced };
         if (end.state === 'dead')
-          this.#deps.emitter.emit('task.dead', { task, capability, reason, attempt: 0, error: reason });
-        else if (end.state === 'cancelled') this.#deps.emitter.emit('task.cancelled', { task, capability, reason });
-        else this.#deps.emitter.emit('task.completed', { task, capability, attempt: 0, agent: '', duration_ms: 0 });
+          emitter.emit('task.dead', { task, capability, reason, attempt: 0, error: reason }, content);
+        else if (end.state === 'cancelled') emitter.emit('task.cancelled', { task, capability, reason }, content);
+        else emitter.emit('task.completed', { task, capability, attempt: 0, agent: '', duration_ms: 0 }, content);
       }
       if (!step.more) return;
       // Backpressure: while RabbitMQ confirms slowly, the remaining dependents wait in Redis, not in memory.

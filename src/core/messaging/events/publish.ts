@@ -33,11 +33,10 @@ const LOCAL: ReadonlySet<EmittedName> = new Set([
 /** False for Muster's own events that never reach the broker. */
 export const isPublished = (topic: string): boolean => !LOCAL.has(topic as EmittedName);
 
-/** A manager publishes these from the stored task; see dead-letters/death-event.ts and replies/completion-event.ts. */
+/** A manager publishes these from the store; see dead-letters/death-event.ts and replies/owed-events.ts. */
 const comesFromManager = (record: EmittedRecord, content: EventContent | undefined): boolean =>
-  record.event === 'task.dead'
-    ? !record.reason.startsWith('dependency_') && content?.isRetired !== true
-    : content?.isAnnounced === true;
+  content?.isAnnounced === true ||
+  (record.event === 'task.dead' && !record.reason.startsWith('dependency_') && content?.isRetired !== true);
 
 type Listening = 'unknown' | 'probing' | 'yes' | { readonly mutedUntil: number };
 interface Kind {

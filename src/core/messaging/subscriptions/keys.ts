@@ -8,9 +8,9 @@ export const subscriptionKeys = {
   ),
   // Named like `once`, so that existing Redis users may read it.
   erasedEvents: key('once:#erased-events', 'hash; erased tenant -> ms until which its events are dropped; permanent'),
-  completionReaders: key(
-    'once:#completion-readers',
-    'hash; "<subscription or trigger> <pattern that matches task.completed>" -> 1; until the pattern is unbound',
+  eventReaders: key(
+    'once:#event-readers',
+    'hash; "<event that the outbox keeps> <subscription or trigger> <pattern that matches it>" -> 1; until the pattern is unbound',
   ),
   subscriptionLeader: key(
     (name: string) => `subscription-leader:${name}`,

@@ -35,12 +35,29 @@ export interface SubscriptionChange {
   readonly failure?: SubscriptionFailure;
 }
 
+/** While a durable queue receives one of these events, the store keeps it until it is confirmed (replies/owed-events.ts). */
+const OWED_EVENTS = [
+  'task.completed',
+  'task.cancelled',
+  'task.dead',
+  'run.finished',
+  'workflow.ended',
+  'approval.requested',
+];
+
+const readerFields = (name: string, patterns: readonly string[] = []): string[] =>
+  patterns.flatMap((pattern) =>
+    OWED_EVENTS.filter((event) => matchesAny([pattern], event)).map((event) => `${event} ${name} ${pattern}`),
+  );
+
 const lead = loadScript('core/messaging/subscriptions', 'lead');
 
 /** Methods reject with STORE_UNAVAILABLE, and are safe to retry. */
 export class SubscriptionStore {
   readonly #redis: Redis;
   readonly #keys: CoreKeys;
+  /** Called when the readers of events have changed. Partitions set it, since each needs a copy. @internal */
+  onReadersChanged: (() => Promise<void>) | undefined;
 
   /** @internal */
   constructor(redis: Redis, keys: CoreKeys) {
@@ -65,34 +82,44 @@ export class SubscriptionStore {
       ['HSETNX', key, knownField(name), 1],
       ...deleted.map((field): Command => ['HDEL', key, field]),
       ...set.map((field): Command => ['HSET', key, ...field]),
-      ...this.#readerChanges(name, change),
     ]);
+    await this.changeReaders(name, change);
     return created === 1;
   }
 
-  /** Records only whether the queue of a trigger receives `task.completed`, since the index does not list such queues. */
-  async changeTrigger(name: string, change: Pick<SubscriptionChange, 'bound' | 'unbound'>): Promise<void> {
-    const commands = this.#readerChanges(name, change);
-    if (commands.length > 0) await writeAll(this.#redis, this.#keys.prefix, commands);
+  /** Records only which of OWED_EVENTS a queue receives. The index does not list the queues of triggers. */
+  async changeReaders(name: string, { bound, unbound }: Pick<SubscriptionChange, 'bound' | 'unbound'>): Promise<void> {
+    if (await this.#writeReaders(readerFields(name, bound), readerFields(name, unbound)))
+      await this.onReadersChanged?.();
   }
 
-  /** While a durable queue receives `task.completed`, the store keeps that event until it is confirmed (settle.lua). */
-  #readerChanges(name: string, { bound = [], unbound = [] }: SubscriptionChange): Command[] {
-    const key = this.#keys.completionReaders;
-    const fields = (patterns: readonly string[]) =>
-      patterns.filter((pattern) => matchesAny([pattern], 'task.completed')).map((pattern) => `${name} ${pattern}`);
-    return [
-      ...fields(unbound).map((field): Command => ['HDEL', key, field]),
-      ...fields(bound).map((field): Command => ['HSET', key, field, 1]),
+  /** Sorted. */
+  async readers(): Promise<readonly string[]> {
+    return (await withStoreErrors(() => this.#redis.hkeys(this.#keys.eventReaders), 'subscriptions')).sort();
+  }
+
+  /** Replaces the readers with those of another partition. */
+  async copyReaders(readers: readonly string[]): Promise<void> {
+    const [own, wanted] = [new Set(await this.readers()), new Set(readers)];
+    await this.#writeReaders([...wanted.difference(own)], [...own.difference(wanted)]);
+  }
+
+  /** Resolves to whether anything has changed. */
+  async #writeReaders(added: readonly string[], removed: readonly string[]): Promise<boolean> {
+    const { prefix, eventReaders: key } = this.#keys;
+    const commands = [
+      ...removed.map((field): Command => ['HDEL', key, field]),
+      ...added.map((field): Command => ['HSET', key, field, 1]),
     ];
+    return commands.length > 0 && (await writeAll(this.#redis, prefix, commands)).includes(1);
   }
 
   async remove(name: string): Promise<void> {
     const own = Object.entries(await this.#fields()).filter(([field]) => isFieldOf(name, field));
     if (own.length === 0) return;
+    await this.changeReaders(name, { unbound: readFields(own)[0]!.patterns });
     await writeAll(this.#redis, this.#keys.prefix, [
       ['HDEL', this.#keys.subscriptions, ...own.map(([field]) => field)],
-      ...this.#readerChanges(name, { unbound: readFields(own)[0]!.patterns }),
     ]);
   }
 

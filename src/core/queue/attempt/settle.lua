@@ -17,7 +17,7 @@
 --   1 if more dependents must be released | 0
 --   ms until its retry is due | -1
 --   1 if the task is dead because its result is late, or its next attempt would be | 0
---   1 if a manager publishes the event of its completion | 0
+--   1 if a manager publishes the event of its end | 0
 
 -- @include core/queue/task/prelude
 -- @lazy core/queue/waits/suspended
@@ -61,16 +61,8 @@ local function encode_answer(changes)
   }
 end
 
-local has_readers
-
 local function complete(settlement, task, changes)
-  -- A durable subscription must not miss the event if the agent fails now: see replies/completion-event.ts.
-  if has_readers == nil then has_readers = redis.call('EXISTS', KEY.completionReaders) == 1 end
-  if has_readers then
-    lazy.add_reply(settlement.id, '{"event":"completed"}', now)
-    changes.is_announced = true
-  end
-  end_task(
+  changes.is_announced = end_task(
     settlement.id,
     'completed',
     nil,

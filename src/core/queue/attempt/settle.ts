@@ -298,7 +298,7 @@ function announce(emitter: Emitter, decided: Verdict, { late, isAnnounced }: Set
       );
       break;
     case 'skip':
-      emitter.emit('task.cancelled', { task, capability, reason: 'skipped' }, { traceparent });
+      emitter.emit('task.cancelled', { task, capability, reason: 'skipped' }, { isAnnounced, traceparent });
       break;
     case 'decline':
       break;

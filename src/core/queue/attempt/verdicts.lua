@@ -49,7 +49,7 @@ end
 
 -- The handler has returned, and has ended its branch.
 function verdicts.skip(settlement, task, changes)
-  end_task(settlement.id, 'cancelled', 'skipped', nil, settlement.error, changes.parents, task)
+  changes.is_announced = end_task(settlement.id, 'cancelled', 'skipped', nil, settlement.error, changes.parents, task)
 end
 
 -- Defers the task without counting a failure, unless its next attempt would miss its deadline.

@@ -46,12 +46,33 @@ end
 -- batch may share a dependent.
 local blocked, open_count = {}, {}
 
+-- Adds the event of a task's end to the outbox, if a durable queue receives it. -> 1 if it does | nil
+local function owe_end(id, task, state, reason)
+  local event = 'task.' .. state
+  -- The event of a death that has a dead letter is published with that.
+  if not has_durable_reader(event) or state == 'dead' and not ended_by_dependency(state, reason) then return nil end
+  local data = { task = id, capability = task.capability }
+  if state == 'cancelled' then
+    data.reason, data.by = reason, task.cancelled_by
+  elseif state == 'dead' then
+    data.reason, data.attempt, data.error = reason, 0, reason
+  elseif reason and reason ~= '' then
+    data.attempt, data.agent, data.duration_ms = 0, '', 0
+  else
+    data = nil
+  end
+  owe_event(id, event, data)
+  return 1
+end
+local has_readers
+
 -- A task has been stored as ended, or is being deleted. `task`: its record from before. `is_stopping`: see end_task.
 -- @hook ended(id, task, is_stopping)
 
 -- Ends a task. If it may have dependents, adds its id to `parents`, which the caller passes to release_dependents.
 -- `output` and `err`: JSON or nil. `task`: the result of read_task, if already read. `field`: the name of `output` in
 -- the outcome, if it is not 'output'. `is_stopping`: it keeps what it holds for its grace period (grace.lua).
+-- -> 1 if a manager publishes the event of this end | nil
 local function end_task(id, state, reason, output, err, parents, task, field, is_stopping)
   local key = KEY.task(id)
   task = task or read_task(id)
@@ -128,6 +149,8 @@ local function end_task(id, state, reason, output, err, parents, task, field, is
       if is_archiving() then redis.call('ZADD', KEY.archiveDue, NOW, id) end
     end
   end
+  if has_readers == nil then has_readers = redis.call('EXISTS', KEY.eventReaders) == 1 end
+  return has_readers and lazy.owe_end(id, task, state, reason) or nil
 end
 
 -- Ends a blocked task because its dependency `parent` is dead or cancelled. With rule 's' (skip) it is cancelled, and
@@ -145,8 +168,8 @@ local function end_dependent(id, capability, rule, parent, parent_state, parents
     .. ' it waited for is '
     .. parent_state
     .. '."}'
-  end_task(id, state, reason, nil, err, parents)
-  ended[#ended + 1] = { id, capability, state, reason }
+  local is_announced = end_task(id, state, reason, nil, err, parents)
+  ended[#ended + 1] = { id, capability, state, reason, is_announced }
 end
 
 -- @lazy fixed-outcome
@@ -194,7 +217,7 @@ end
 -- Releases up to `budget` dependents of finished tasks, or ends them according to their failure rules. The rest are
 -- recorded in `releasing` for a later call.
 -- `parents`: ids of finished tasks. Dependents that also end are appended to it, and to `ended` as {id, capability,
--- state, reason}. Tasks that become ready are appended to `ready`.
+-- state, reason, the result of end_task}. Tasks that become ready are appended to `ready`.
 -- -> 1 if some remain | 0, and the remaining budget
 local function release_dependents(parents, budget, ready, ended)
   local i = 1

@@ -12,8 +12,9 @@ local OUTCOME = '#outcome'
 -- Ends the task now, and appends it to `parents` and `ended` as release_dependents does. `is_stopping`: see end_task.
 local function apply(id, outcome, parents, ended, is_stopping)
   local task, field = read_task(id), outcome.is_blob and 'output_blob'
-  end_task(id, outcome.state, outcome.reason, outcome.output, outcome.error, parents, task, field, is_stopping)
-  ended[#ended + 1] = { id, task.capability, outcome.state, outcome.reason }
+  local is_announced =
+    end_task(id, outcome.state, outcome.reason, outcome.output, outcome.error, parents, task, field, is_stopping)
+  ended[#ended + 1] = { id, task.capability, outcome.state, outcome.reason, is_announced }
 end
 
 -- The task is blocked, or has failed with a dependency. From now on, only its dependencies concern it.

@@ -16,6 +16,7 @@ import {
 const FOLDER = 'core/queue/replies';
 const scripts = {
   oweReply: loadScript(FOLDER, 'owe-reply'),
+  oweEvent: loadScript(FOLDER, 'owe-event'),
   reserveReplies: loadScript(FOLDER, 'reserve-replies'),
   settleReplies: loadScript(FOLDER, 'settle-replies'),
   failedReplies: loadReader(FOLDER, 'failed-replies'),
@@ -47,6 +48,8 @@ export function replyOutbox({ execute }: TaskConnection): ReplyStore {
       const isOwed = (await execute(scripts.oweReply, [id, request, FIRST_CHECK_MS])) === 1;
       return { outcome: isOwed ? 'owed' : 'unknown' };
     },
+
+    oweEvent: async (id, event, entry) => (await execute(scripts.oweEvent, [id, event, entry])) === 1,
 
     async reserveReplies(limit) {
       const found = await execute(scripts.reserveReplies, [limit, MAX_BATCH_BYTES, RESERVED_MS, MAX_TRIES]);

@@ -13,9 +13,9 @@ import type { Emitter } from '../../emitter.js';
 import type { CoreInstance } from '../../instance.js';
 import { WORK_POLL_MS, whenPending } from '../../pending-work.js';
 import { ReplyUnavailable, RunReplyUnavailable } from '../task/errors.js';
-import { COMPLETION_REQUEST, type CompletionDeps, publishCompletion } from './completion-event.js';
 import { addressOfDestination, destinationProblem } from './destinations.js';
 import { refusalOf } from './owe.js';
+import { isOwedEvent, type OwedEventDeps, publishOwedEvent } from './owed-events.js';
 import { type ReplyFormat, type ReplyRequest, requesterOf } from './request.js';
 import type { ReplyStore, ReservedReply, SettledReply } from './store.js';
 
@@ -32,8 +32,8 @@ export type RenderReply = (
 /** Builds the reply to a run. Resolves to undefined while the run is unfinished. */
 export type ReadRunReply = (id: string) => Promise<Pick<ReservedReply, 'outcome' | 'traceparent'> | undefined>;
 
-interface ReplySenderDeps extends CompletionDeps {
-  readonly tasks: ReplyStore & CompletionDeps['tasks'];
+interface ReplySenderDeps extends OwedEventDeps {
+  readonly tasks: ReplyStore & OwedEventDeps['tasks'];
   readonly emitter: Emitter;
   /** Whether Muster's own processes forward messages with this login. */
   readonly isForwarder: (login: string) => boolean;
@@ -84,7 +84,7 @@ async function sendDueReplies(deps: ReplySenderDeps): Promise<boolean> {
   });
   const settled = await Promise.all(
     due.map(async (reply) =>
-      reply.request === COMPLETION_REQUEST ? announce(deps, reply) : send(deps, await withOutcome(reply)),
+      isOwedEvent(reply.request) ? announce(deps, reply) : send(deps, await withOutcome(reply)),
     ),
   );
   await deps.tasks.settleReplies(settled);
@@ -95,7 +95,7 @@ async function sendDueReplies(deps: ReplySenderDeps): Promise<boolean> {
 
 async function announce(deps: ReplySenderDeps, reserved: ReservedReply): Promise<SettledReply> {
   try {
-    await publishCompletion(deps, reserved);
+    await publishOwedEvent(deps, reserved);
     return reserved;
   } catch (error) {
     reportFailure(deps.emitter, LOOP, error);

@@ -49,6 +49,8 @@ export interface FailedReply {
 export interface ReplyStore {
   /** Adds a request to the outbox, or makes it due again. 'unknown': there is no such task, and nothing was added. */
   oweReply(id: string, request: string): Promise<{ readonly outcome: 'owed' | 'unknown' }>;
+  /** Adds an event to the outbox if a durable queue receives it, and resolves to whether one does. See owed-events.ts. */
+  oweEvent(id: string, event: string, entry: string): Promise<boolean>;
   /** The requests that are due, oldest first, each reserved for the caller. */
   reserveReplies(limit: number): Promise<readonly ReservedReply[]>;
   /** Ends reservations. A request that has become due or been reserved again in the meantime is unchanged. */

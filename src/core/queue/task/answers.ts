@@ -11,7 +11,7 @@ export type ReadyReply = [
   ...[traceparent: string, root: string, hops: number, assignedTo: string],
   ...[place: '' | 'listed' | 'queued' | 'handed', deaths: number, request: string],
 ];
-type EndedReply = [id: string, capability: string, state: FinalState, reason: TaskReason];
+type EndedReply = [id: string, capability: string, state: FinalState, reason: TaskReason, isAnnounced?: 1];
 /** A ReadyReply plus the fields that `add_assignment` adds for an assigned task. */
 type AssignedReply = [...ReadyReply, holder: string, grant: GrantReply];
 /** The result of `begin_attempt` in start.lua, which documents its parts. */
@@ -72,7 +72,11 @@ export function readyTasks(reply: Reply): ReadyTask[] {
 export type Released = [ready: Reply, ended: Reply, more: number];
 
 export function releasedTasks([ready, ended, more]: Released): SettleAnswer {
-  const tasks = (ended as EndedReply[]).map(([id, capability, state, reason]) => ({ id, capability, state, reason }));
+  const tasks = (ended as EndedReply[]).map(([id, capability, state, reason, isAnnounced]) =>
+    isAnnounced === 1
+      ? { id, capability, state, reason, isAnnounced: true as const }
+      : { id, capability, state, reason },
+  );
   return { outcome: 'settled', ready: readyTasks(ready), ended: tasks, more: more === 1 };
 }
 

@@ -349,6 +349,23 @@ local function add_reply(id, request, due_at)
   redis.call('HINCRBY', key, field, 1)
 end
 
+-- Whether a durable subscription or a trigger receives the event, which then belongs in the outbox (owed-events.ts).
+local durable_events
+local function has_durable_reader(event)
+  if not durable_events then
+    durable_events = {}
+    for _, field in ipairs(redis.call('HKEYS', KEY.eventReaders)) do
+      durable_events[string.match(field, '%S+')] = true
+    end
+  end
+  return durable_events[event]
+end
+
+local function owe_event(id, event, data)
+  local fields = data and ',"data":' .. cjson.encode(data) or ''
+  add_reply(id, '{"event":"' .. event .. '","at":' .. NOW .. fields .. '}', now)
+end
+
 -- Whether a manager archives finished trees, and so wants each run that ends in KEY.archiveDue (archive/lua/watch-ends.lua).
 local archives_until
 local function is_archiving()
@@ -397,6 +414,10 @@ local function finish_run(id)
   ending.replacedBy = run.replaced_by or nil
   if run.name then
     ending.name, ending.labels = run.name, run.labels
+  end
+  if has_durable_reader('run.finished') then
+    lazy.owe_event(id, 'run.finished', ending)
+    ending.isAnnounced = true
   end
   redis.call('RPUSH', KEY.endings, cjson.encode(ending))
   redis.call('LTRIM', KEY.endings, -10000, -1)

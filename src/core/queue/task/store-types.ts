@@ -77,12 +77,13 @@ export interface SettleAnswer {
   readonly ready: readonly ReadyTask[];
   /** For a task that will be retried: the time until it is due. */
   readonly retryInMs?: number;
-  /** A manager publishes `task.completed`. */
+  /** A manager publishes the event of the task's end. */
   readonly isAnnounced?: true;
   /** The result was late, or the retry would have been, so the task is dead instead. */
   readonly late?: true;
   /** The dependents that also ended, according to their failure rules or as an operator has decided. */
   readonly ended: readonly {
+    readonly isAnnounced?: true;
     readonly id: string;
     readonly capability: string;
     readonly state: FinalState;

@@ -3,11 +3,11 @@
 
 import { type Iteration, repeat, type Service } from '../../../base/async/service.js';
 import { errorRecord } from '../../../base/errors/record.js';
-import { compact } from '../../../base/objects.js';
 import { type PendingWork, type WorkKind, whenPending } from '../../pending-work.js';
 import { attemptTimedOut } from '../attempt/grace.js';
 import type { AttemptEnd } from '../attempt/rules/verdict.js';
 import type { SettleDeps } from '../attempt/settle.js';
+import { finishedRun } from '../replies/owed-events.js';
 import type { Expiring, Overdue } from './store.js';
 
 const INTERVAL_MS = 1000;
@@ -64,15 +64,8 @@ class Timers {
   async announceRuns(signal: AbortSignal): Promise<void> {
     for (let more = true; more && !signal.aborted;) {
       const endings = await this.#deps.tasks.popFinishedRuns(BATCH);
-      for (const { run, status, ms, type, name, labels, replacedBy } of endings) {
-        const of = compact({
-          workflow_type: type || undefined,
-          name,
-          labels: labels && JSON.parse(labels),
-          replaced_by: replacedBy,
-        });
-        this.#deps.emitter.emit('run.finished', { run, status, duration_ms: ms, ...of });
-      }
+      for (const ending of endings)
+        this.#deps.emitter.emit('run.finished', finishedRun(ending), { isAnnounced: ending.isAnnounced });
       more = endings.length === BATCH;
     }
   }

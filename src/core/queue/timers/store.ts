@@ -41,6 +41,8 @@ export interface EndedRun extends RunOutcome {
   /** With `name`: the JSON of its labels. */
   readonly labels?: string;
   readonly replacedBy?: string;
+  /** Its event is in the outbox. */
+  readonly isAnnounced?: true;
 }
 
 /** Serves the managers' periodic work: delays, timeouts, finished runs and retention. */

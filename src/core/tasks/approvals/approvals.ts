@@ -64,7 +64,7 @@ export class TaskApprovals {
     if (ended.outcome !== 'cancelled') return false;
     const about = { task: id, capability: ended.capability ?? '' };
     emitter.emit('task.refused', { ...about, by, reason });
-    emitter.emit('task.cancelled', { ...about, reason: 'refused' });
+    emitter.emit('task.cancelled', { ...about, reason: 'refused' }, { isAnnounced: ended.released.isAnnounced });
     await Promise.all([
       this.#deps.history.end(id),
       this.#commands.dispatchReleased(ended.released),

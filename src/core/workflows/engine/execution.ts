@@ -345,7 +345,7 @@ export class Execution implements Engine {
       ended: { as: 'completed', at: this.now() },
     });
     if (this.#reporter === undefined) return;
-    if (!(await reopenForLateMessage(this.#host, this.#history, this.#steps.asked))) this.#reporter.onCompleted();
+    if (!(await reopenForLateMessage(this.#host, this.#history, this.#steps.asked))) await this.#reporter.onCompleted();
   }
 
   /**

@@ -1,10 +1,12 @@
 // Reports the progress of a workflow outside its history: in events, and in the failure count of its task.
 
 import { inBackground } from '../../../base/async/service.js';
+import { oweEvent } from '../../queue/replies/owed-events.js';
 import { isInternal, type Numbered, type StepEntry } from '../histories/history.js';
 import { WAKE_MS } from '../histories/outside.js';
 import type { History } from './history.js';
 import type { Host } from './host.js';
+import { throughOutages } from './outage.js';
 
 export class WorkflowReporter {
   readonly #host: Host;
@@ -30,7 +32,8 @@ export class WorkflowReporter {
     this.#host.client.instance.emitter.emit('workflow.step.completed', completed);
   }
 
-  onCompleted(): void {
+  /** Call before the task completes. */
+  async onCompleted(): Promise<void> {
     const { id: workflow, type: workflow_type, startedAt, updatedAt } = this.#history.workflow;
     const { emitter, ports } = this.#host.client.instance;
     const { messages, steps } = this.#history.progress;
@@ -40,6 +43,8 @@ export class WorkflowReporter {
       inBackground(emitter, 'report unread messages', written);
     }
     const ended = { status: 'completed', phase: 'completed', duration_ms: updatedAt - startedAt } as const;
-    emitter.emit('workflow.ended', { workflow, workflow_type, ...ended });
+    const event = { event: 'workflow.ended', at: updatedAt, data: { workflow, workflow_type, ...ended } } as const;
+    const owe = () => oweEvent(ports.tasks, workflow, event);
+    emitter.emit(event.event, event.data, await throughOutages(this.#host.client.instance, this.#host.signal, owe));
   }
 }

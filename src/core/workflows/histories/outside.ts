@@ -9,6 +9,7 @@ import { partitionOf } from '../../../base/partitions.js';
 import type { CoreInstance } from '../../instance.js';
 import { pausesWork } from '../../ports/recovery/contract.js';
 import type { HistoryRecorder } from '../../queue/deps.js';
+import { oweEvent } from '../../queue/replies/owed-events.js';
 import { EVENT, INBOX } from '../../queue/task/rules/reserved-keys.js';
 import { isFinal, type Task, type TaskReason } from '../../tasks/contract.js';
 import { conclude, conclusionOf, recoveryStoreOf } from './conclusions.js';
@@ -193,15 +194,15 @@ export async function recordEndOf(instance: CoreInstance, history: StoredWorkflo
   const set = { status, ended: { as: phase, at, ...why } } as const;
   // An agent that has missed a cancellation may record its return over this end, which is then written again.
   const once = `end ${phase} ${at} ${token}${replacesCompletion ? ' after return' : ''}`;
+  // Format 1 has only the status, which implies that the event was emitted.
+  const isSilent = history.isHidden === true || (history.ended === undefined && history.status === status);
+  const data = { workflow: id, workflow_type: type, status, phase, duration_ms: Math.max(0, at - startedAt) } as const;
+  const content = isSilent ? undefined : await oweEvent(ports.tasks, id, { event: 'workflow.ended', at, data });
   const { outcome } = await ports.workflows.write(id, {
     token,
     once,
     set,
     ...(history.hasMessages && { checkInMs: 0 }),
   });
-  // Format 1 has only the status, which implies that the event was emitted.
-  const isAnnounced = history.ended === undefined && history.status === status;
-  if (outcome !== 'written' || history.isHidden === true || isAnnounced) return;
-  const duration_ms = Math.max(0, at - startedAt);
-  emitter.emit('workflow.ended', { workflow: id, workflow_type: type, status, phase, duration_ms });
+  if (outcome === 'written' && !isSilent) emitter.emit('workflow.ended', data, content);
 }

@@ -4,6 +4,7 @@
 import { repeat, reportFailure, type Service } from '../../../base/async/service.js';
 import { wholeEnvironment } from '../../../base/process/config.js';
 import { redactorFor } from '../../../base/telemetry/own-secrets.js';
+import { oweEvent } from '../../../core/queue/replies/owed-events.js';
 import type { NotifiedEvent, StoredRule } from './contract.js';
 import type { NotificationHost } from './ports.js';
 import { receiverOf } from './post.js';
@@ -139,20 +140,25 @@ export class Watcher {
     const remove = [...announced].filter((mark) => !waiting.has(mark)).slice(0, MAX_MARKS);
     if (add.length + remove.length === 0) return;
     const changes = { add: add.slice(0, MAX_MARKS).map(({ mark }) => mark), remove };
-    const added = await ports.notifications.announce(changes);
-    for (const mark of changes.add) announced.add(mark);
-    for (const mark of remove) announced.delete(mark);
-    for (const mark of added) {
-      const { kind = '', key = '', task, capability, session, detail: question } = waiting.get(mark)!.item;
-      emitter.emit('approval.requested', {
+    const owe = async (mark: string) => {
+      const { at, item } = waiting.get(mark)!;
+      const { kind = '', key = '', task, capability, session, detail: question } = item;
+      const data = {
         kind,
         key,
         ...(task && { task }),
         ...(capability && { capability }),
         ...(session && { session }),
         ...(question && { question }),
-      });
-    }
+      };
+      const content = await oweEvent(ports.tasks, task ?? '', { event: 'approval.requested', at, data });
+      return [mark, () => emitter.emit('approval.requested', data, content)] as const;
+    };
+    const emits = new Map(await Promise.all(changes.add.map(owe)));
+    const added = await ports.notifications.announce(changes);
+    for (const mark of changes.add) announced.add(mark);
+    for (const mark of remove) announced.delete(mark);
+    for (const mark of added) emits.get(mark)!();
   }
 
   /** If a swap fails, the rule has changed since it was read, and the next scan continues. */

@@ -89,7 +89,7 @@ class Listener {
     let consumer = this.#topics.get(own.queue)?.consumer;
     if (consumer === undefined) {
       await declareSubscription(instance, own.topology([topic], QUEUE_EXPIRES_MS));
-      await instance.ports.subscriptions.changeTrigger(own.name, { bound: [topic] });
+      await instance.ports.subscriptions.changeReaders(own.name, { bound: [topic] });
       if (signal.aborted) return;
       consumer = new Consumer(instance, name, topicSource(instance, own.queue));
     }

@@ -23,7 +23,7 @@ export async function unbindTopic(instance: TriggerHost, trigger: StoredTrigger)
   const own = new SubscriptionQueue(instance, subscriptionOf(trigger));
   if (!('topic' in when)) return;
   await instance.ports.bus.unbind(own.topology([when.topic]).bindings);
-  await instance.ports.subscriptions.changeTrigger(own.name, { unbound: [when.topic] });
+  await instance.ports.subscriptions.changeReaders(own.name, { unbound: [when.topic] });
 }
 
 export class RetiredQueues {

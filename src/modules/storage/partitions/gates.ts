@@ -1,4 +1,4 @@
-// Copies pauses, caps, releases and the breakers that are gates from partition 0 to the others, whose scripts enforce
+// Copies pauses, caps, releases, the readers of events and the breakers that are gates from partition 0 to the others, whose scripts enforce
 // them. The process that makes a change copies it. Managers repeat the copy, since that process may fail, or a
 // partition lose its data.
 
@@ -13,11 +13,20 @@ import { PartitionRouter, type Report } from './router.js';
 /** Managers call `release` ten times a second while no timer is due. */
 const RELEASES_PER_COPY = 10;
 
-type Copied = ClosedGates & { readonly caps: readonly Cap[]; readonly releases: readonly StoredRelease[] };
+type Copied = ClosedGates & {
+  readonly caps: readonly Cap[];
+  readonly releases: readonly StoredRelease[];
+  readonly readers: readonly string[];
+};
 
-async function copyTo(stores: PartitionStores, { caps, releases, ...gates }: Copied): Promise<void> {
+async function copyTo(stores: PartitionStores, { caps, releases, readers, ...gates }: Copied): Promise<void> {
   const { tasks } = stores;
-  const [stored] = await Promise.all([tasks.caps(), tasks.setGates(gates), stores.releases.copy(releases)]);
+  const [stored] = await Promise.all([
+    tasks.caps(),
+    tasks.setGates(gates),
+    stores.releases.copy(releases),
+    stores.subscriptions.copyReaders(readers),
+  ]);
   const [before, after] = [stored, caps].map((all) => new Map(all.map(({ name, max }) => [name, max])));
   for (const name of new Set([...before!.keys(), ...after!.keys()]))
     if (before!.get(name) !== after!.get(name)) await tasks.setCap(name, after!.get(name));
@@ -32,16 +41,17 @@ export function copyingGates<All extends PartitionStores>(
   const { agents, breakers, tasks } = joined;
   const router = new PartitionRouter(partitions, report);
   const read = async (): Promise<Copied> => {
-    const [paused, all, caps, stored] = await Promise.all([
+    const [paused, all, caps, stored, readers] = await Promise.all([
       agents.paused(),
       breakers.list(),
       tasks.caps(),
       joined.releases.stored(),
+      joined.subscriptions.readers(),
     ]);
     const open = all.flatMap(({ name, state }) =>
       isGate(name) && state !== undefined && state.state !== 'closed' ? [[name, state] as const] : [],
     );
-    return { paused: [...paused].sort(), breakers: open, caps, releases: stored };
+    return { paused: [...paused].sort(), breakers: open, caps, releases: stored, readers };
   };
   const copy = async (): Promise<void> => {
     let written: string | undefined;
@@ -52,6 +62,7 @@ export function copyingGates<All extends PartitionStores>(
     }
   };
   const tryToCopy = (): Promise<void> => copy().catch(report);
+  joined.subscriptions.onReadersChanged = tryToCopy;
   const copied = async <Answer extends BreakerAnswer>(answer: Answer): Promise<Answer> => {
     // Not awaited: a probe must not wait for a partition that is unavailable.
     if (isGate(answer.name)) void tryToCopy();

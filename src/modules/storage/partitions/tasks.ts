@@ -50,6 +50,7 @@ const BY_ID = [
   'messageGone',
   'once',
   'oweReply',
+  'oweEvent',
   'placeInOrder',
   'traceEnd',
   'progress',

@@ -1,7 +1,8 @@
-// A durable subscription loses neither the death of a task nor its backlog. Runs on virtual time.
+// A durable subscription loses neither the end of a task nor its backlog. Runs on virtual time.
+import type { Bus } from '../../../../src/base/bus/port.js';
 import { StoreUnavailable } from '../../../../src/base/errors/errors.js';
 import { SubscriptionQueue } from '../../../../src/core/messaging/subscriptions/subscription-queue.js';
-import { agent, capability, NonRetryableError } from '../../../../src/index.js';
+import { agent, capability, NonRetryableError, workflow } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
 
 let world: ManualWorld;
@@ -77,6 +78,79 @@ describe('task.completed', () => {
     const second = await world.until(world.client.submit('pay'));
     await world.advance(30_000);
     expect(heard).toEqual([first.id, second.id]);
+  });
+});
+
+describe.each([
+  ['the broker loses every event that it has not confirmed', true],
+  ['nothing is lost', false],
+])('if %s, a durable subscription receives once', (_, isLossy) => {
+  afterEach(() => jest.restoreAllMocks());
+
+  async function heardOf(topic: string, act: (client: typeof world.client) => Promise<unknown>) {
+    const heard: unknown[] = [];
+    await world.until(world.client.subscribe(topic, (event) => void heard.push(event), { durable: 'books' }));
+    const offers = [
+      capability('pay').handle(() => Promise.reject(new NonRetryableError('declined'))),
+      capability('send').handle(() => 'sent'),
+      workflow('order', (waits, flow) => (waits === true ? flow.event('never') : Promise.resolve('done'))),
+    ];
+    await agent('ann', offers).start(world.client);
+    const everyBus: Bus = Object.getPrototypeOf(world.client.instance.ports.bus);
+    const { send } = everyBus;
+    jest.spyOn(everyBus, 'send').mockImplementation(function (this: Bus, message) {
+      if (!isLossy || message.type !== topic) send.call(this, message);
+    });
+    await world.until(act(world.client));
+    await world.advance(30_000);
+    return heard;
+  }
+  const run = (first: string) => ({
+    tasks: [{ capability: first }, { key: 'next', capability: 'send', after: [first] }],
+  });
+
+  it('task.cancelled of a task and of its dependent', async () => {
+    const heard = await heardOf('task.cancelled', async (client) => {
+      const { id } = await client.run(run('unoffered'));
+      await client.cancel(`${id}.unoffered`);
+    });
+    expect(heard).toHaveLength(2);
+    expect(heard).toContainEqual(expect.objectContaining({ reason: 'cancelled_by_request', by: expect.any(String) }));
+    expect(heard).toContainEqual(expect.objectContaining({ reason: 'dependency_cancelled', capability: 'send' }));
+  });
+
+  it('task.dead of a task and of its dependent', async () => {
+    const heard = await heardOf('task.dead', (client) => client.run(run('pay')));
+    expect(heard.map((event) => Object(event).reason).sort()).toEqual(['dependency_failed', 'not_retryable']);
+  });
+
+  it('task.completed of a task that an operator completes', async () => {
+    const heard = await heardOf('task.completed', async (client) => {
+      const { id } = await client.submit('unoffered');
+      await client.complete(id, 7, { reason: 'done by hand' });
+    });
+    expect(heard).toMatchObject([{ capability: 'unoffered', attempt: 0 }]);
+  });
+
+  it('run.finished', async () => {
+    const heard = await heardOf('run.finished', (client) => client.run({ name: 'billing', ...run('pay') }));
+    expect(heard).toMatchObject([{ status: 'failed', name: 'billing' }]);
+  });
+
+  it('workflow.ended of a completed and of a cancelled workflow', async () => {
+    const heard = await heardOf('workflow.ended', async (client) => {
+      const waiting = await client.submit('order', true);
+      await client.result((await client.submit('order', false)).id);
+      await client.cancel(waiting.id);
+    });
+    expect(heard.map((event) => Object(event).phase).sort()).toEqual(['cancelled', 'completed']);
+  });
+
+  it('approval.requested', async () => {
+    const heard = await heardOf('approval.requested', (client) =>
+      client.submit('send', {}, { requiresApproval: true }),
+    );
+    expect(heard).toMatchObject([{ capability: 'send' }]);
   });
 });
 

@@ -69,6 +69,19 @@ it('gives new tasks to the current release after a partition has lost the order 
   expect(new Set(results)).toEqual(new Set(['r2']));
 });
 
+it('keeps the ends of tasks for a durable subscription in every partition', async () => {
+  const heard: unknown[] = [];
+  await w.client.subscribe('task.cancelled', ({ task }) => void heard.push(task), { durable: 'books' });
+  const ids = await everywhere('nobody', {});
+  // The store alone publishes nothing, like a process that crashes after the change.
+  for (const id of ids) await w.client.instance.ports.tasks.cancel(id, { state: 'cancelled', reason: 'refused' });
+  await eventually(
+    () => heard.length,
+    (count) => count === ids.length,
+  );
+  expect(heard.sort()).toEqual(ids.sort());
+});
+
 it('lists the tasks of all partitions in one order, page by page', async () => {
   const ids = await everywhere('nobody', {});
   const { tasks } = w.client.instance.ports;

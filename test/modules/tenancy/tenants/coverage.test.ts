@@ -32,7 +32,7 @@ const REDIS = {
     'feedNumbers feedMissing feedSources feedSeen streamToken answerExpiries answerSizes guestTasks guestDay throughput',
     'autonomy routing triggerActivity triggerReceipt triggerRate triggerReports retiredTriggers notified outputPosition',
     'returnAddress archiveDue erasure streamCopier stoppedTenants tenantKeys endLog',
-    'relays relayQuestions relayAnswer erasedEvents completionReaders replies failedReplies commitMark referrers referred',
+    'relays relayQuestions relayAnswer erasedEvents eventReaders replies failedReplies commitMark referrers referred',
     'releases releaseCapabilities releaseRuns pinned traits kinds routes',
     'replacing replaced successors holders namedEnds',
   ),

@@ -15,10 +15,11 @@
 --   backlog_states: for a cancellation by filter, the states in which it applies: ',ready,limited,' | ''
 --   seen: see as-selected.lua
 --   act: JSON for its history | ''
+--   by: the caller, for the event | ''
 -- Its reply:
 --   {"cancelled" | "already_final", previous state, instance that runs it | "", capability,
 --     {root, mark} | {} if no mark was stored, {tasks that are now ready}, {dependents that ended},
---     1 if more dependents must be released | 0}
+--     1 if more dependents must be released | 0, 1 if a manager publishes the event}
 --   {"unknown"}
 
 -- @include core/queue/task/prelude
@@ -41,7 +42,7 @@ end
 
 local function cancel(given)
   local id, ends_as, reason, err, only, decision, fingerprint = unpack(given, 1, 7)
-  local with_descendants, requester, backlog_states, seen, act = unpack(given, 8)
+  local with_descendants, requester, backlog_states, seen, act, by = unpack(given, 8)
   local task = read_task(id)
   local state = task.state
   local is_expiring = only == 'expiring' and (fingerprint == '' or fingerprint == task.fingerprint)
@@ -74,7 +75,8 @@ local function cancel(given)
   local is_stopping = has_handler and lazy.grace.begin(id, task, is_awaited(id, task, ends_as))
   local marked = with_descendants == '1' and { cancel_descendants(id, task, requester) } or {}
   local ready, ended, parents = {}, {}, {}
-  end_task(id, ends_as, reason, nil, err, parents, task, nil, is_stopping)
+  task.cancelled_by = by ~= '' and by or nil
+  local is_announced = end_task(id, ends_as, reason, nil, err, parents, task, nil, is_stopping)
   local holder = ''
   if has_handler then
     holder = task.holder
@@ -83,7 +85,7 @@ local function cancel(given)
   local more, left = release_dependents(parents, budget, ready, ended)
   budget = policies.admit(left, ready)
   resume_waiters(ready)
-  return { 'cancelled', state, holder, capability, marked, ready, ended, more }
+  return { 'cancelled', state, holder, capability, marked, ready, ended, more, is_announced }
 end
 
 local replies = each_call(cancel)

@@ -61,11 +61,15 @@ export function taskCancellation({ redis, keys, execute, batched }: TaskConnecti
         how.descendants?.by ?? '',
         ...asSelected(how),
         actArgument(how.act ?? actOfDecision(how.decision)),
+        how.by ?? '',
       ];
-      const [outcome, state, holder, capability, [root, mark] = [], ...released] = (await cancel(args)) as [
+      const [outcome, state, holder, capability, [root, mark] = [], ready, ended, more, isAnnounced] = (await cancel(
+        args,
+      )) as [
         ...[outcome: 'cancelled' | 'already_final' | 'unknown', state: string, holder: string, capability: string],
         ...[marked: [root?: string, mark?: string] | undefined],
         ...Released,
+        ...[isAnnounced: 1 | undefined],
       ];
       if (outcome === 'unknown')
         return { outcome, state: '', released: { outcome, ready: [], ended: [], more: false } };
@@ -75,7 +79,7 @@ export function taskCancellation({ redis, keys, execute, batched }: TaskConnecti
         ...(holder !== '' && { holder }),
         capability,
         ...(root !== undefined && { marked: { root, mark: markOf(mark!) } }),
-        released: releasedTasks(released),
+        released: { ...releasedTasks([ready, ended, more]), ...(isAnnounced === 1 && { isAnnounced: true }) },
       };
     },
 

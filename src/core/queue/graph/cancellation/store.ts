@@ -124,6 +124,8 @@ export type CancelOptions = AsSelected & {
   readonly reason: TaskReason;
   readonly code?: string;
   readonly note?: string;
+  /** The caller, for the event. */
+  readonly by?: string | undefined;
   readonly onlyReady?: boolean;
   /** Like `onlyReady`, for the state 'limited'. */
   readonly onlyLimited?: boolean;
