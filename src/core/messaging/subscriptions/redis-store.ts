@@ -95,7 +95,8 @@ export class SubscriptionStore {
 
   /** Sorted. */
   async readers(): Promise<readonly string[]> {
-    return (await withStoreErrors(() => this.#redis.hkeys(this.#keys.eventReaders), 'subscriptions')).sort();
+    const stored = await withStoreErrors(() => this.#redis.hgetall(this.#keys.eventReaders), 'subscriptions');
+    return Object.keys(stored).sort();
   }
 
   /** Replaces the readers with those of another partition. */

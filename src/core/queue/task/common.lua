@@ -354,8 +354,9 @@ local durable_events
 local function has_durable_reader(event)
   if not durable_events then
     durable_events = {}
-    for _, field in ipairs(redis.call('HKEYS', KEY.eventReaders)) do
-      durable_events[string.match(field, '%S+')] = true
+    local readers = redis.call('HGETALL', KEY.eventReaders)
+    for i = 1, #readers, 2 do
+      durable_events[string.match(readers[i], '%S+')] = true
     end
   end
   return durable_events[event]
