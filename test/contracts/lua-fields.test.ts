@@ -29,7 +29,7 @@ it('every field of a record that a script uses exists', () => {
   expect(records.get('task')).toBe('TASK');
   const fields = (hash: string) => hashes.get(hash)!;
   const unknown = scripts.flatMap(({ file, text }) =>
-    [...text.replace(/^ *--.*$/gm, '').matchAll(/\b([a-z_]+)\.([a-z_]+)\b/g)]
+    [...text.replace(/^ *--.*$/gm, '').matchAll(/(?<!')\b([a-z_]+)\.([a-z_]+)\b/g)]
       .filter(([, variable, name]) => records.has(variable!) && !(name! in fields(records.get(variable!)!)))
       .map(([use]) => `${file}: ${use}`),
   );

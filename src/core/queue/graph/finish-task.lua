@@ -46,6 +46,9 @@ end
 -- batch may share a dependent.
 local blocked, open_count = {}, {}
 
+-- By id: the caller that has cancelled a task.
+local cancelled_by = {}
+
 -- Adds the event of a task's end to the outbox, if a durable queue receives it. -> 1 if it does | nil
 local function owe_end(id, task, state, reason)
   local event = 'task.' .. state
@@ -53,7 +56,7 @@ local function owe_end(id, task, state, reason)
   if not has_durable_reader(event) or state == 'dead' and not ended_by_dependency(state, reason) then return nil end
   local data = { task = id, capability = task.capability }
   if state == 'cancelled' then
-    data.reason, data.by = reason, task.cancelled_by
+    data.reason, data.by = reason, cancelled_by[id]
   elseif state == 'dead' then
     data.reason, data.attempt, data.error = reason, 0, reason
   elseif reason and reason ~= '' then

@@ -75,7 +75,7 @@ local function cancel(given)
   local is_stopping = has_handler and lazy.grace.begin(id, task, is_awaited(id, task, ends_as))
   local marked = with_descendants == '1' and { cancel_descendants(id, task, requester) } or {}
   local ready, ended, parents = {}, {}, {}
-  task.cancelled_by = by ~= '' and by or nil
+  cancelled_by[id] = by ~= '' and by or nil
   local is_announced = end_task(id, ends_as, reason, nil, err, parents, task, nil, is_stopping)
   local holder = ''
   if has_handler then
