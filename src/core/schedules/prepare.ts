@@ -52,9 +52,13 @@ export function prepareScheduled(
 ): NewTask {
   const later = notBefore === undefined ? {} : { not_before: isoTime(notBefore) };
   const schedule = { name: spec.name, at: isoTime(moment) };
-  // A task with an order key waits for the handler and the compensation of its cancelled predecessor.
-  const order = spec.overlap === 'cancel_previous' && { order_key: spec.task.order_key ?? `schedule:${spec.name}` };
-  return prepareTask(id, { ...spec.task, ...order, ...later, schedule }, traceparent, limits, POLICIES);
+  return prepareTask(id, { ...spec.task, ...later, schedule }, traceparent, limits, POLICIES);
+}
+
+/** With an order key, an occurrence waits for the handler and the compensation of the one that it has cancelled. */
+export function withOrderOfOverlap(spec: ScheduleSpec): ScheduleSpec {
+  if (spec.overlap !== 'cancel_previous' || spec.task.order_key !== undefined) return spec;
+  return { ...spec, task: { ...spec.task, order_key: `schedule:${spec.name}` } };
 }
 
 /** The budget that each task of the schedule gets, if any. */

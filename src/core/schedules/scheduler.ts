@@ -12,7 +12,7 @@ import type { Dispatcher } from '../queue/deliver/dispatcher.js';
 import type { Limits } from '../queue/submit/prepare.js';
 import type { NewTask } from '../queue/submit/store.js';
 import type { TaskBackup } from '../queue/task/backup.js';
-import { prepareScheduled, scheduleDigest, scheduledBudget } from './prepare.js';
+import { prepareScheduled, scheduleDigest, scheduledBudget, withOrderOfOverlap } from './prepare.js';
 import type { FireAnswer, ScheduleStep, ScheduleStore, StoredSchedule } from './redis-store.js';
 import { decideSchedule, holdingStep, MAX_HELD, mustCatchUp, scheduledTaskId, tasksOf } from './rules.js';
 import { ScheduledTrees } from './trees.js';
@@ -105,7 +105,7 @@ class Scheduler {
     const id = scheduledTaskId(spec.name, step.moment);
     const notBefore =
       spec.jitter_ms === undefined ? undefined : step.moment + Math.floor(random() * (spec.jitter_ms + 1));
-    const task = prepareScheduled(spec, id, step.moment, notBefore, traceparent, limits);
+    const task = prepareScheduled(withOrderOfOverlap(spec), id, step.moment, notBefore, traceparent, limits);
     const context = { owner: '', traceparent, root: id, hops: 0 };
     const digest = scheduleDigest(spec.name, step.moment);
     const budget = scheduledBudget(spec);
