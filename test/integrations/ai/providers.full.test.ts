@@ -310,7 +310,7 @@ it('emits how each tool call ended, and replaces what exceeds the size of a chun
   expect((await read(task)).parts).toMatchObject([
     { type: 'step-start' },
     { text: 'Trying' },
-    { type: 'tool-fail', state: 'output-error', errorText: 'The tool failed.' },
+    { type: 'tool-fail', state: 'output-error', errorText: 'broken' },
     { type: 'tool-refund', state: 'output-denied' },
     { type: 'tool-dump', output: '[too large for the stream]' },
     { type: 'data-approval', data: { key: 'approve refund 1/2', state: 'refused' } },

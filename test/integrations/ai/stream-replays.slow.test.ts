@@ -115,6 +115,17 @@ function comparable({ parts, metadata }: UIMessage) {
   };
 }
 
+/** A page gets no error of a tool, and no signatures in the steps after one. */
+function forPage(chunks: readonly UIMessageChunk[]): UIMessageChunk[] {
+  const failed = chunks.findIndex((chunk) => 'errorText' in chunk);
+  const nextStep = failed < 0 ? -1 : chunks.findIndex(({ type }, i) => i > failed && type === 'start-step');
+  return chunks.map((chunk, i) => ({
+    ...chunk,
+    ...('errorText' in chunk && { errorText: 'The tool failed.' }),
+    ...(nextStep >= 0 && i > nextStep && { providerMetadata: undefined }),
+  }));
+}
+
 async function sentBySdk(plan: Plan): Promise<UIMessageChunk[]> {
   const source = application(plan, {
     ai: { model: (model) => model as never, tools: (tools) => tools },
@@ -173,13 +184,15 @@ async function check(plan: Plan, world: ManualWorld): Promise<void> {
 
   const chunks = reader.chunks();
   const message = await messageOf(chunks);
-  const expected = comparable(await messageOf(await sentBySdk(plan)));
+  const bySdk = await sentBySdk(plan);
+  const expected = comparable(await messageOf(bySdk));
   expect(comparable(message)).toEqual(expected);
   expect(comparable((await world.until(readMessage(client.instance, id))) as never)).toEqual(expected);
   await world.until(served);
   expect(page.at(-1)).toEqual({ type: 'finish', finishReason: 'stop' });
   // Version 6 cannot discard output, and reads the stream again instead.
-  if (AI_VERSION === 7) expect(comparable(await messageOf(page as never))).toEqual(expected);
+  if (AI_VERSION === 7)
+    expect(comparable(await messageOf(page as never))).toEqual(comparable(await messageOf(forPage(bySdk))));
   expect(chunks.filter(({ type }) => type === 'finish')).toEqual([{ type: 'finish', finishReason: 'stop' }]);
   const sent = reader.entries.flatMap((entry) => (entry.type === 'chunk' ? [entry] : []));
   expect(JSON.stringify(sent.map(({ data }) => data))).not.toContain('1111');

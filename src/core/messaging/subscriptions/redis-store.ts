@@ -56,8 +56,7 @@ const lead = loadScript('core/messaging/subscriptions', 'lead');
 export class SubscriptionStore {
   readonly #redis: Redis;
   readonly #keys: CoreKeys;
-  /** Called when the readers of events have changed. Partitions set it, since each needs a copy. @internal */
-  onReadersChanged: (() => Promise<void>) | undefined;
+  #onReadersChanged: (() => Promise<void>) | undefined;
 
   /** @internal */
   constructor(redis: Redis, keys: CoreKeys) {
@@ -90,7 +89,12 @@ export class SubscriptionStore {
   /** Records only which of OWED_EVENTS a queue receives. The index does not list the queues of triggers. */
   async changeReaders(name: string, { bound, unbound }: Pick<SubscriptionChange, 'bound' | 'unbound'>): Promise<void> {
     if (await this.#writeReaders(readerFields(name, bound), readerFields(name, unbound)))
-      await this.onReadersChanged?.();
+      await this.#onReadersChanged?.();
+  }
+
+  /** For partitions, each of which needs a copy of the readers. A change waits for the listener. */
+  onReadersChanged(listener: () => Promise<void>): void {
+    this.#onReadersChanged = listener;
   }
 
   /** Sorted. */

@@ -62,7 +62,7 @@ export function copyingGates<All extends PartitionStores>(
     }
   };
   const tryToCopy = (): Promise<void> => copy().catch(report);
-  joined.subscriptions.onReadersChanged = tryToCopy;
+  joined.subscriptions.onReadersChanged(tryToCopy);
   const copied = async <Answer extends BreakerAnswer>(answer: Answer): Promise<Answer> => {
     // Not awaited: a probe must not wait for a partition that is unavailable.
     if (isGate(answer.name)) void tryToCopy();
