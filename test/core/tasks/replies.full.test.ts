@@ -193,14 +193,17 @@ describe('the reply', () => {
     }
   });
 
-  it('contains no result of a tenant that was erased before it could be sent', async () => {
+  it('is erased with its tenant, if it has not been sent', async () => {
     const queue = `${shop.queue}:erased`;
     await shop.publish('erased', { ...TASK, tenant: 'acme' }, { replyTo: queue });
     await world.admin.until('loop.failed', ({ error }) => error.includes(queue));
     await erase(world.admin.client, 'acme');
     await shop.declare(queue);
     await shop.listen(queue);
-    expect((await shop.reply('erased')).body).toMatchObject(UNAVAILABLE);
+    expect((await outbox()).filter((entry) => entry.startsWith('erased '))).toEqual([]);
+    await shop.publish('after-erased', TASK, { replyTo: queue });
+    await shop.reply('after-erased');
+    expect(shop.repliesTo('erased')).toEqual([]);
   });
 
   it('is not sent without the header, and nothing is stored for it', async () => {
