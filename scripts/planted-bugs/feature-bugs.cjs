@@ -21,7 +21,7 @@ module.exports = {
   'replay-passes-head': {
     effect: 'A replayed task runs beside a later task of its order key that is queued, retrying or suspended',
     file: 'src/core/queue/submit/order.lua',
-    correct: "if not is_final(state) and state ~= 'blocked' then redis.call('ZADD', queue, 0, head) end",
+    correct: "if has_turn then redis.call('ZADD', queue, 0, head) end",
     faulty: "if state == 'running' then redis.call('ZADD', queue, 0, head) end",
     test: TASK_STORE,
     title: 'run a replayed task next',
