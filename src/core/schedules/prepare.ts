@@ -55,6 +55,12 @@ export function prepareScheduled(
   return prepareTask(id, { ...spec.task, ...later, schedule }, traceparent, limits, POLICIES);
 }
 
+/** With an order key, an occurrence waits for the handler and the compensation of the one that it has cancelled. */
+export function withOrderOfOverlap(spec: ScheduleSpec): ScheduleSpec {
+  if (spec.overlap !== 'cancel_previous' || spec.task.order_key !== undefined) return spec;
+  return { ...spec, task: { ...spec.task, order_key: `schedule:${spec.name}` } };
+}
+
 /** The budget that each task of the schedule gets, if any. */
 export function scheduledBudget({ task: { budget, on_budget_spent } }: ScheduleSpec): BudgetTerms | undefined {
   return budget === undefined ? undefined : { budget, on_budget_spent };
