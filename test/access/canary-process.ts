@@ -8,7 +8,7 @@ import { capability } from '../../src/core/worker/capability.js';
 
 async function main(): Promise<void> {
   const manager = await serve();
-  const client = await connect({ name: 'canary' });
+  const client = await connect({ name: 'planter' });
   const leak = capability('leak').handle((_, context) => {
     context.log.info('signed in with token=canary-log-text', {
       password: 'canary-log-field',

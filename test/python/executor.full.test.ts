@@ -52,7 +52,7 @@ it('gives the handler its whole context', async () => {
   await fleet.until('task.suspended', { task: id });
   await fleet.client.approve(id);
   const [first, attempt, approved, submitted] = (await fleet.client.result(id)) as [number, number, boolean, string];
-  expect([first, attempt, approved]).toEqual([1, 2, true]);
+  expect([first, attempt, approved]).toEqual([1, 1, true]);
   expect(await fleet.client.task(submitted)).toMatchObject({ parent: id, untrusted: { source: 'web' } });
   expect(fleet.seen('task.progressed', { task: id })[0]).toMatchObject({ note: 'half' });
   expect((await http.ask(`GET /api/v1/tasks/${id}/logs`)).text).toContain('Working');

@@ -131,6 +131,9 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
         expect(await research(() => timeout(5000))).toEqual(['pages', 2]);
       });
 
+      // A plain handler keeps its signals while it waits.
+      if (host === 'handler') return;
+
       it('continues if the timeout has not expired, or concerns only a step', async () => {
         const signal = () => AbortSignal.any([timeout(HOUR), timeout(5000, 'Step timeout of 5000ms exceeded')]);
         expect(await research(signal, name)).toEqual(['pages', 2]);

@@ -71,9 +71,10 @@ export class TimeSkipper {
     const data = this.#data;
     const { keys } = data;
     const phases = new Map<string, string>();
-    for (const [id, { state, token, withheld_by, capability }] of data.tasks()) {
+    for (const [id, { state, token, withheld_by, capability, recalled }] of data.tasks()) {
       const isClaimable = state === 'ready' && withheld_by === undefined && data.isOffered(capability!);
-      if (state === 'running' || isClaimable) phases.set(`task ${id}`, `${state} ${token}`);
+      // A recalled task stays suspended until its agent resumes it.
+      if (state === 'running' || isClaimable || recalled !== undefined) phases.set(`task ${id}`, `${state} ${token}`);
     }
     for (const { queue, unsettled } of this.#broker.depths())
       if (unsettled > 0) phases.set(`a message of ${queue}`, '');
