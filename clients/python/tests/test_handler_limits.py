@@ -137,13 +137,11 @@ def test_generated_limits_that_begin_during_once(muster_world: World) -> None:
     @agent.capability
     async def order(form: str, polls: int, delay: int, cancels: bool, context: Context) -> None:
         has_begun, responds = asyncio.Event(), asyncio.Event()
-        is_replay = context.id in branches
 
         async def ship() -> None:
             calls.append(context.id)
             has_begun.set()
-            if not is_replay:
-                await responds.wait()
+            await responds.wait()
 
         async def shipment() -> None:
             await (shipping if cancels else asyncio.shield(shipping))
@@ -156,7 +154,7 @@ def test_generated_limits_that_begin_during_once(muster_world: World) -> None:
             if poll == delay:
                 responds.set()
             with suppress(TimeoutError):
-                await limited(form, HOUR if is_replay or poll == delay else 0.05, shipment, context)
+                await limited(form, HOUR if poll == delay else 0.05, shipment, context)
                 branch = f"shipped in poll {poll}"
                 break
             await context.once(f"apologize {poll}", str)
@@ -172,7 +170,7 @@ def test_generated_limits_that_begin_during_once(muster_world: World) -> None:
     for form, cancels in itertools.product(["wait_for", "anyio", "race"], [True, False, False]):
         polls, delay = (1, 1) if cancels else (draw.randint(1, 3), draw.randint(0, 3))
         task = muster_world.client.submit("order", {"form": form, "polls": polls, "delay": delay, "cancels": cancels})
-        expected[task] = [f"shipped in poll {delay}" if delay < polls else "refunded"] * 3
+        expected[task] = [f"shipped in poll {delay}" if delay < polls else "refunded"]
     for task in expected:
         muster_world.result(task)
     assert dict(branches) == expected

@@ -143,5 +143,8 @@ function helpLimited({ task, limited, locks = [], managers }: StoredTaskSnapshot
 function helpBreaker({ breaker }: StoredTaskSnapshot): Help {
   if (breaker === undefined) return { hint: 'muster breaker list' };
   const { name } = breaker;
-  return { hint: `muster breaker close ${shellQuote(name)} --reason TEXT`, action: { do: 'close_breaker', breaker: name } };
+  return {
+    hint: `muster breaker close ${shellQuote(name)} --reason TEXT`,
+    action: { do: 'close_breaker', breaker: name },
+  };
 }
