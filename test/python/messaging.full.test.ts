@@ -21,6 +21,7 @@ const failureOf = (action: string, input?: unknown) =>
 
 beforeAll(async () => {
   fleet = await world({ settings: { MUSTER_MAX_HOPS: 3 } });
+  await fleet.manager();
   http = await serving(await fleet.connect('api'));
   python = await start();
 });

@@ -49,7 +49,7 @@ const support = workflow('support', (_, flow) => {
     if (event === 'workflow.step.completed') process.kill(process.pid, 'SIGKILL');
   });
   const ai = durable(flow);
-  const model = ai.model(createOpenAI({ baseURL, apiKey: 'test' }).chat('gpt-4o'), { emit: true });
+  const model = ai.model(createOpenAI({ baseURL, apiKey: 'test' }).chat('gpt-4o'), { emit: how === 'streamText' });
   const refund = { ...logged('refund'), needsApproval: true };
   return LOOPS[how](model, ai.tools({ search: logged('search'), refund }), ai);
 });
