@@ -37,9 +37,11 @@ const DEFERRAL_MS = 5000;
 
 const keysOf = (job: Job): string[] => Object.keys(job.limits);
 const needsOf = (job: Job): string[] => [...keysOf(job), ...(job.lock === undefined ? [] : [job.lock])];
-const isStart = ({ phase }: Run): boolean => phase === 'starts' || phase === 'resumes';
+/** A handler that resumes has kept its lock and its turn, and a pause lets it finish. */
+const isStart = ({ phase }: Run): boolean => phase === 'starts';
+const usesSlot = ({ phase }: Run): boolean => phase !== 'lends' && phase !== 'sleeps';
 const holds = ({ job, phase }: Run, key: string): boolean =>
-  key in job.limits && !(phase === 'lends' && job.shares.includes(key));
+  key in job.limits && phase !== 'sleeps' && !(phase === 'lends' && job.shares.includes(key));
 const overlaps = (period: Period, from: number, to: number): boolean => period.from <= to && from < period.to;
 const nameOf = ({ job, from }: Run | Wait): string => `${job.name} at ${from}`;
 
@@ -73,7 +75,8 @@ function* concurrency(trace: Trace, { lagMs }: Tolerance): Iterable<string> {
     const runs = trace.runs.filter((run) => holds(run, key));
     for (const { from, to, concurrency } of termsOf(trace, key))
       for (const run of runs) {
-        const acquires = isStart(run) || (run.phase === 'continues' && run.job.shares.includes(key));
+        const acquires =
+          isStart(run) || run.phase === 'resumes' || (run.phase === 'continues' && run.job.shares.includes(key));
         if (concurrency === undefined || !acquires || run.from <= from + lagMs || run.from >= to - lagMs) continue;
         const running = runs.filter((other) => covers(other, run.from)).length;
         if (running > concurrency) yield `${nameOf(run)} is one of ${running} at ${key}, which allows ${concurrency}`;
@@ -165,7 +168,7 @@ function startableIn(trace: Trace): (at: number) => { readonly all: Wait[]; read
     const free = new Set([...limits.keys()].filter(hasRoom));
     const onShift = trace.shifts.filter(lasts).map(({ worker }) => worker);
     const agents = onShift.filter(
-      ({ id, slots }) => running.filter((run) => run.agent === id && run.phase !== 'lends').length < slots,
+      ({ id, slots }) => running.filter((run) => run.agent === id && usesSlot(run)).length < slots,
     );
     const hasAgent = ({ capability }: Job): boolean =>
       agents.some(({ id, capabilities }) => capabilities.includes(capability) && !stopped.has(`${capability}@${id}`));
@@ -230,7 +233,7 @@ function* waitsLongerThan(ms: number, ticks: readonly Wait[][]): Iterable<string
 }
 
 const isFull = ({ runs }: Trace, { id, slots }: Worker, at: number): boolean =>
-  runs.filter((run) => run.agent === id && run.phase !== 'lends' && covers(run, at)).length >= slots;
+  runs.filter((run) => run.agent === id && usesSlot(run) && covers(run, at)).length >= slots;
 
 function isAlwaysLimited(trace: Trace, key: string): boolean {
   const limited = termsOf(trace, key).map((terms) => terms.concurrency ?? terms.perSecond);

@@ -115,6 +115,7 @@ export class Play {
     this.left(id, at);
     for (const run of this.trace.runs.filter((run) => run.agent === id && covers(run, at))) {
       Object.assign(run, { to: at, hasCrashed: true });
+      endAll(of(this.trace.waits, run.job), at);
       this.#due(run.job, at + RECOVERY_MS + RETRY.cap_ms);
     }
   }
@@ -130,20 +131,16 @@ export class Play {
       this.trace.runs.push(run);
     };
     endAll(of(this.trace.waits, job), timing.now());
-    enter(job.does === 'sleeps' && !isFirst ? 'resumes' : 'starts');
+    enter('starts');
     let dueInMs = RETRY.cap_ms;
-    // A suspension runs neither `catch` nor `finally`.
-    context?.signal.addEventListener('abort', () => {
-      if (context.signal.reason.code !== 'SUSPENDED') return;
-      this.#due(job, timing.now() + dueInMs);
-      endAll([run!], timing.now());
-    });
     try {
       await work(job.ms, timing, context?.signal);
       this.#interrupted.add(job);
       if (job.does === 'sleeps') {
-        dueInMs = SLEEP_MS;
-        await context!.sleep('pause', SLEEP_MS);
+        enter('sleeps');
+        this.#due(job, timing.now() + SLEEP_MS);
+        await context!.sleep('pause', SLEEP_MS).finally(() => endAll(of(this.trace.waits, job), timing.now()));
+        enter('resumes');
       } else if (job.does.startsWith('awaits') || job.does === 'spends its budget') {
         const child = await this.#delegate(job, context!, timing);
         enter('lends');
@@ -282,7 +279,9 @@ export class Play {
           return;
         await client.cancel(id);
         this.#cancellation(job).abort();
-        return this.#forbid(job, timing.now());
+        for (const each of this.#jobs.values())
+          if (each === job || each.name.startsWith(`${job.name}-`)) this.#forbid(each, timing.now());
+        return;
       }
       case 'replay': {
         const job = this.#jobs.get(action.job)!;

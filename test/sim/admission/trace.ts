@@ -11,8 +11,8 @@ export interface Period {
 export interface Run extends Period {
   readonly job: Job;
   readonly agent: string;
-  /** 'resumes': after a suspension, which costs no tokens. 'continues': its child has ended. */
-  readonly phase: 'starts' | 'resumes' | 'lends' | 'continues';
+  /** 'sleeps': it holds only its lock. 'resumes': after that, which costs no tokens. 'continues': its child has ended. */
+  readonly phase: 'starts' | 'sleeps' | 'resumes' | 'lends' | 'continues';
   hasCrashed?: boolean;
 }
 
