@@ -70,9 +70,10 @@ function reasonOf({ kind }: BacklogGroup, cause: WaitCause): Wait['reason'] {
 function openBreaker(
   { capability, release }: BacklogGroup,
   { breakers, agents, ranks }: Situation,
-): BreakerChange['state'] {
+) {
   const names = fleetWideBreakers(capability, undefined, release ?? standingOf(capability, agents, ranks).current);
-  return breakers.find(({ name, state }) => names.includes(name) && state?.state !== 'closed')?.state;
+  const open = breakers.find(({ name, state }) => names.includes(name) && state?.state !== 'closed');
+  return open?.state && { ...open.state, name: open.name };
 }
 
 function causeOf(group: BacklogGroup, situation: Situation): WaitCause {
