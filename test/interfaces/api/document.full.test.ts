@@ -1011,7 +1011,9 @@ describe('every operation', () => {
     expect(forecast.body).toMatchObject({ dry_run: true, deleted: { tasks: 0 } });
     const erasure = await call('erase', { body: { labels: { customer: 'nobody' }, dry_run: true } });
     expect(erasure.body).toMatchObject({ dry_run: true, counts: { tasks: 0 } });
-    const { id } = (await call('submitTask', { body: { capability: 'mill', requires_approval: true } })).body;
+    const { id } = (
+      await call('submitTask', { body: { capability: 'mill', constraints: { requires_approval: true } } })
+    ).body;
     expect((await call('erase', { body: { id } })).body.code).toBe('NOT_ERASABLE');
     await call('cancelTask', { path: { task_id: id }, body: {} });
   });
