@@ -39,7 +39,7 @@ import type { LockKeeper } from './policies/locks/keeper.js';
 import { releaseOf } from './policies/releases/rules.js';
 import type { Modules } from './ports/modules.js';
 import { ArrivalOrder } from './queue/deliver/arrival-order.js';
-import { AssignedSender } from './queue/deliver/assigned/sender.js';
+import { Assignments } from './queue/deliver/assignments.js';
 import { Dispatcher } from './queue/deliver/dispatcher.js';
 import { TaskReader } from './queue/deliver/task-queues.js';
 import type { OfferWatch } from './queue/deliver/unoffered-warnings.js';
@@ -121,7 +121,7 @@ export abstract class CoreInstance {
   readonly emitter: Emitter;
   readonly dispatcher: Dispatcher;
   readonly arrivalOrder: ArrivalOrder;
-  readonly assigned: AssignedSender;
+  readonly assigned: Assignments;
   /** Agents take their tasks from here. */
   readonly taskQueues: TaskReader;
   readonly outcomes: Outcomes;
@@ -174,13 +174,11 @@ export abstract class CoreInstance {
     ports.observe(this.emitter);
     this.#traced = traceTaskEvents(this);
     const { emitter } = this;
-    this.assigned = new AssignedSender({
-      bus,
+    this.assigned = new Assignments({
       tasks,
       clock,
       prefix,
       emitter,
-      instance: id,
       retentionMs: async () => (await ports.retention.policy()).tasksMs,
       dispatch: (ready) => this.dispatcher.dispatch(ready),
       resubmit: (task) => this.taskCommands.submissions.storeAgain(task),

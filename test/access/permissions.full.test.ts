@@ -429,13 +429,6 @@ describe('outside its permissions', () => {
     ],
     ['submits as a report, being no bus-only agent', 'agent.ann', () => publish(exchange('result'), 'task.completed')],
     ['submits a run, being an agent', 'agent.ann', () => publish(exchange('submit'), 'run')],
-    ['assigns a task to another', 'agent.ann', () => publish(exchange('assigned'), 'bob-k3j9x2')],
-    ['assigns a task, being a bus-only agent', 'agent.bus', () => publish(exchange('assigned'), 'bob-k3j9x2')],
-    [
-      "listens to another's assigned tasks",
-      'agent.ann',
-      () => async (channel) => channel.bindQueue(await mailbox(channel, 'ann'), exchange('assigned'), 'bob-k3j9x2'),
-    ],
     ['forges a dead letter', 'agent.ann', () => publish(exchange('dlx'), 'task.work.p2')],
     ['forges an event that is a task at its end', 'agent.ann', () => publish(exchange('event'), 'event.task.work.p2')],
     ['parks a message itself', 'agent.ann', () => publish(exchange('unrouted'), 'task.work.p2')],
@@ -670,28 +663,21 @@ describe('outside its permissions', () => {
     );
   });
 
-  it('an agent ignores an assigned task from another exchange, or without a sender', async () => {
-    const ran: string[] = [];
-    const other = capability('other').handle((_, { id }) => ran.push(id));
+  it('an agent can neither send nor read the assigned tasks of another', async () => {
+    const other = capability('other').handle(() => 'done');
     const bob = await locked.w.join('bob', other, {}, locked.settings('agent.bob'));
     await locked.w.assigns('bob', 'other');
-    const grant = { id: 'forged', attempt: 1, token: 1, failedAttempts: 0, maxAttempts: 1, waitedMs: 0 };
-    const body = Buffer.from(JSON.stringify([{ grant, message: { capability: 'other' }, root: 'forged', hops: 0 }]));
-    for (const [who, kind, userId, refusal] of [
-      ['agent.ann', 'request', `${p()}.agent.ann`, 'The request'],
-      ['publisher', 'assigned', undefined, 'lacks the AMQP property user_id'],
-    ] as const) {
-      const send = async (channel: Channel) =>
-        channel.publish(exchange(kind), bob.instance.id, body, { type: 'assigned', userId });
-      expect(await tried(who, send)).toBe('done');
-      await locked.w.until(
-        'message.malformed',
-        ({ source, problem }) => source === bob.instance.id && problem.includes(refusal),
-      );
+    const channel = keysFor(p()).assignedChannel(bob.instance.id);
+    const ann = new Redis(String(locked.settings('agent.ann').REDIS_URL));
+    try {
+      await expect(ann.publish(channel, '[]')).rejects.toThrow('NOPERM');
+      await expect(ann.subscribe(channel)).rejects.toThrow('NOPERM');
+    } finally {
+      ann.disconnect();
     }
     const task = await client.submit('other');
-    await client.result(task);
-    expect(ran).toEqual([task.id]);
+    expect(await client.result(task)).toBe('done');
+    await locked.w.until('task.dispatched', { task: task.id, routing_key: bob.instance.id });
     await bob.stop();
   });
 

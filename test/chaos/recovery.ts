@@ -30,7 +30,7 @@ async function ofAgent(w: World, how: 'SIGKILL' | 'SIGSTOP'): Promise<number> {
 
 /**
  * Kills a manager while a task has no message, and measures the time until that task completes. Another manager
- * publishes a task from the outbox. A task that Redis has assigned to an agent is found only by that agent's own check.
+ * publishes a task from the outbox. Redis itself sends a task that it has assigned to an agent.
  */
 async function ofManager(w: World, assigns: boolean): Promise<number> {
   const agent = await w.spawnAgent('worker');
@@ -90,7 +90,7 @@ async function main(): Promise<void> {
     await measure('agent hung, until its task runs elsewhere', 20_000, (w) => ofAgent(w, 'SIGSTOP'));
     await measure('manager killed, until another takes over', 5000, (w) => ofManager(w, false), false);
     await measure(
-      'manager killed and an assignment lost, until its task completes',
+      'manager and submitter killed, until an assigned task completes',
       5000,
       (w) => ofManager(w, true),
       false,

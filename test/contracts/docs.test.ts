@@ -139,6 +139,7 @@ it('docs/reference/redis-keys.md lists every kind of key', () => {
     ready: 0,
     held: 'reviewer-k3j9x2',
     instanceChannel: 'reviewer-k3j9x2',
+    assignedChannel: 'reviewer-k3j9x2',
     formatChannel: ['3', 'reviewer-k3j9x2'],
     versionChannel: ['0.8.0', 'reviewer-k3j9x2'],
     configurationBases: 'schedule',

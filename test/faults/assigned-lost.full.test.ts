@@ -1,9 +1,10 @@
 // Assignment messages are not persisted. Whatever happens to one, its tasks run once.
 
 import { keysFor } from '../../src/app/catalog.js';
-import { instanceQueue } from '../../src/base/bus/topology.js';
 import { capability } from '../../src/core/worker/capability.js';
 import { eventually } from '../support/eventually.js';
+import { sharedRedisUrl } from '../support/shared-servers.js';
+import { TcpProxy } from '../support/tcp-proxy.js';
 import { type World, world } from '../support/world.js';
 
 jest.setTimeout(120_000);
@@ -28,17 +29,38 @@ async function expectDoneOnce(tasks: readonly { readonly id: string }[]): Promis
   expect([...runs.values()]).toEqual(tasks.map(() => 1));
 }
 
-it('the agent finds its assigned tasks if the sender dies before sending the message', async () => {
+it('tasks start although their submitter never sees the reply of Redis', async () => {
   await w.join('ann', work(), { concurrency: 10 });
   await w.assigns('ann', 'work');
   const hurried = await w.connect('hurried');
-  hurried.instance.assigned.send = () => undefined;
-  const tasks = await Promise.all(Array.from({ length: 5 }, () => hurried.submit('work')));
-  await expectDoneOnce(tasks);
-  expect(w.seen('task.rescued').map(({ task }) => task)).toEqual(expect.arrayContaining(tasks.map(({ id }) => id)));
+  hurried.instance.dispatcher.dispatch = () => undefined;
+  await expectDoneOnce(await Promise.all(Array.from({ length: 5 }, () => hurried.submit('work'))));
+  expect(w.seen('task.rescued')).toEqual([]);
 });
 
-it('the message is returned if its agent is gone, and other agents get the tasks', async () => {
+it('an agent whose connection has died silently finds its tasks, and reconnects', async () => {
+  const proxy = await TcpProxy.start(sharedRedisUrl());
+  const subscribers = async (): Promise<number[]> => {
+    const clients = (await w.redis.call('CLIENT', 'LIST', 'TYPE', 'pubsub')) as string;
+    return Array.from(clients.matchAll(/ addr=\S+:(\d+)/g), ([, port]) => Number(port));
+  };
+  const ann = await w.join('ann', work(), { concurrency: 10 }, { REDIS_URL: proxy.url });
+  try {
+    await w.assigns('ann', 'work');
+    const silenced = await subscribers();
+    proxy.freezeFrom(silenced);
+    const lost = await w.client.submit('work');
+    await expectDoneOnce([lost]);
+    await eventually(subscribers, (ports) => ports.some((port) => !silenced.includes(port)), { withinMs: 30_000 });
+    await expectDoneOnce([lost, await w.client.submit('work')]);
+    expect(w.seen('task.rescued').map(({ task }) => task)).toEqual([lost.id]);
+  } finally {
+    await ann.stop();
+    await proxy.stop();
+  }
+});
+
+it('the tasks of an agent that is gone are declined, and other agents get them', async () => {
   const gone = await w.spawnAgent('gone', { options: { concurrency: 10 } });
   await w.assigns('gone', 'work');
   const { instance } = await w.until('agent.joined', { agent: 'gone' });
@@ -46,10 +68,8 @@ it('the message is returned if its agent is gone, and other agents get the tasks
   await manager.stop();
   await gone.kill();
   await eventually(
-    // Until the broker detects the lost connection, the queue still exists and cannot be inspected.
-    () => w.client.instance.ports.bus.inspect(instanceQueue(w.prefix, instance)).catch((error) => error),
-    (queue) => queue === undefined,
-    { withinMs: 60_000 },
+    () => w.redis.pubsub('NUMSUB', keysFor(w.prefix).assignedChannel(instance)),
+    ([, subscribers]) => subscribers === 0,
   );
   const tasks = await Promise.all(Array.from({ length: 5 }, () => w.client.submit('work')));
   await w.join('ann', work(), { concurrency: 10 });
@@ -103,7 +123,7 @@ it('the agent stores a running task again if the store loses it after its submit
 it('an agent whose openings an earlier manager left behind is assigned nothing, since no manager would reclaim it', async () => {
   await w.redis.hset(keysFor(w.prefix).openings('work'), 'gone', '10 10 gone-abcdef');
   const hurried = await w.connect('hurried');
-  hurried.instance.assigned.send = () => undefined;
+  hurried.instance.assigned.add = () => undefined;
   const task = await hurried.submit('work');
   await w.join('ann', work());
   await expectDoneOnce([task]);

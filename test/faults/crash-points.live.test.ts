@@ -92,8 +92,6 @@ describe('[describe] a crash or pause of a client', () => {
     { at: 'publish task', when: 'after', nth: 2 },
     { at: 'script dispatched', when: 'before' },
     { at: 'script dispatched', when: 'after' },
-    { at: 'send assigned', when: 'before', nth: 2 },
-    { at: 'send assigned', when: 'after', nth: 2 },
   ];
 
   it('between storing, publishing and recording: each task runs once, even if it is resubmitted', async () => {
@@ -111,7 +109,7 @@ describe('[describe] a crash or pause of a client', () => {
         if (victim.struck) continue;
         // A task is assigned if an agent is free. Otherwise it is published, and recorded as published shortly
         // afterwards.
-        const capability = victim.point.at === 'send assigned' ? 'work' : 'later';
+        const capability = victim.point.at === 'script submit-run' ? 'work' : 'later';
         const spec = { idempotency_key: `${w.prefix}-${i}-${round}`, tasks: fork(2, {}, capability) };
         specs.push(spec);
         victim.process.send(spec);
@@ -159,8 +157,6 @@ describe('[describe] a crash or pause of an agent', () => {
     { at: 'script settle', when: 'after' },
     { at: 'publish task', when: 'before' },
     { at: 'publish task', when: 'after' },
-    { at: 'send assigned', when: 'before' },
-    { at: 'send assigned', when: 'after' },
     { at: 'ack', when: 'before' },
     { at: 'ack', when: 'after' },
   ];

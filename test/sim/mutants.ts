@@ -4,7 +4,6 @@
 import type { Ports } from '../../src/app/instance.js';
 import type { Delivery } from '../../src/base/bus/port.js';
 import type { Clock } from '../../src/base/time/clock.js';
-import { ASSIGNED } from '../../src/core/queue/deliver/assigned/message.js';
 import type { Tampering } from '../../src/interfaces/testing/simulation/simulate.js';
 import { withMethods } from '../support/embedded.js';
 import type { PlanChoice } from './plan.js';
@@ -341,11 +340,12 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'a lost message with assigned tasks is not looked for',
     breaks: ['every task ends', 'clients hear the end'],
-    tampering: ports(({ tasks, bus }) => ({
-      tasks: { ...tasks, held: async () => [] },
-      bus: withMethods(bus, {
-        send: (message, onSent) => (message.type === ASSIGNED ? onSent?.() : bus.send(message, onSent)),
-      }),
+    tampering: ports(({ tasks }) => ({
+      tasks: {
+        ...tasks,
+        held: async () => [],
+        onAssigned: (instance, _listener, onMissed) => tasks.onAssigned(instance, () => undefined, onMissed),
+      },
     })),
   },
   {
@@ -400,14 +400,9 @@ function begunAnyway(): Tampering {
           return given.tasks.settle(settlement);
         },
         token: async (id, holder) => tokens.get(`${holder} ${id}`) ?? given.tasks.token(id, holder),
+        onAssigned: (instance, listener, onMissed) =>
+          given.tasks.onAssigned(instance, (task) => given.clock.after(12_000, () => listener(task)), onMissed),
       },
-      bus: withMethods(given.bus, {
-        send(message, onSent) {
-          if (message.type !== ASSIGNED) return given.bus.send(message, onSent);
-          given.clock.after(12_000, () => given.bus.state === 'ready' && given.bus.send(message));
-          onSent?.();
-        },
-      }),
     }),
   };
 }

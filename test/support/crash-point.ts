@@ -8,10 +8,7 @@ import { StallTolerantRedis } from '../../src/base/redis/stall-tolerant-redis.js
 import { taskScript } from './redis-proxy.js';
 
 export interface CrashPoint {
-  /**
-   * 'script NAME' (a script of the task store), 'publish KIND' or 'send KIND' (an exchange; 'send' is
-   * unconfirmed), or 'ack'.
-   */
+  /** 'script NAME' (a script of the task store), 'publish KIND' (an exchange), or 'ack'. */
   readonly at: string;
   readonly when: 'before' | 'after';
   readonly how: 'kill' | 'pause';
@@ -69,13 +66,6 @@ export function arm(point: CrashPoint): (ports: Ports, prefix: string) => Ports 
               around(kind === 'publish' && message.exchange === exchangeName(prefix, name as 'task'), () =>
                 target.publish(message),
               );
-          case 'send':
-            return (...sent: Parameters<Bus['send']>) => {
-              const fits = kind === 'send' && sent[0].exchange === exchangeName(prefix, name as 'assigned');
-              if (fits && point.when === 'before') strike();
-              target.send(...sent);
-              if (fits && point.when === 'after') strike();
-            };
           case 'consume':
             return (queue: string, options: Parameters<Bus['consume']>[1], hear: (delivery: Delivery) => void) =>
               target.consume(queue, options, (delivery) => hear(ack(delivery)));

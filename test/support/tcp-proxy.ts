@@ -98,6 +98,11 @@ export class TcpProxy {
     for (const pair of this.#pairs) this.#freeze(pair);
   }
 
+  /** Freezes only the current connections that the target sees coming from these ports. */
+  freezeFrom(ports: readonly number[]): void {
+    for (const pair of this.#pairs) if (ports.includes(pair.far.localPort!)) this.#freeze(pair);
+  }
+
   thaw(): void {
     this.#isFrozen = false;
     for (const { near, far } of this.#pairs) {

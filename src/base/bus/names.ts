@@ -20,7 +20,6 @@ export const EXCHANGE_KINDS = [
   'dlx',
   'rescue',
   'unrouted',
-  'assigned',
   'ingest',
 ] as const;
 export type ExchangeKind = (typeof EXCHANGE_KINDS)[number];

@@ -434,29 +434,9 @@ export function ladderTopology(prefix: string): Topology {
   };
 }
 
-/**
- * The exchange for tasks that the store has assigned to an agent, keyed by the agent's instance. Only on a topic
- * exchange can the broker restrict who binds which key. There is no alternate exchange: a message for an agent that is
- * gone must be returned to its sender immediately.
- */
-const assigned = (prefix: string) => ({ name: exchangeName(prefix, 'assigned'), type: 'topic' }) as const;
-
-/**
- * Routes assigned tasks to an agent's instance queue. An agent can take tasks without it, so it is declared after
- * startup.
- */
-export const assignedTopology = (prefix: string, instance: string): Topology => ({
-  exchanges: [assigned(prefix)],
-  queues: instanceTopology(prefix, instance).queues,
-  bindings: [
-    { exchange: assigned(prefix).name, queue: instanceQueue(prefix, instance), routingKey: instanceKey(instance) },
-  ],
-});
-
 /** Every exchange of an installation. */
 export const exchangesOf = (prefix: string): Topology['exchanges'] => [
   ...baseTopology(prefix).exchanges,
-  assigned(prefix),
   ...ladderTopology(prefix).exchanges.filter(({ name }) => name !== deliverExchange(prefix)),
 ];
 

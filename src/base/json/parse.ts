@@ -56,9 +56,13 @@ const MAX_PRINTED_DOUBLE = 1e13;
  * than it needs, as C prints 0.1 as 0.10000000000000001.
  */
 export function changesNumber(written: string): boolean {
-  const [read, digits] = [Number(written), digitsOf(written)];
+  const read = Number(written);
   if (!Number.isFinite(read)) return true;
-  if (digits === digitsOf(String(read))) return false;
+  const shortest = String(read);
+  // Most programs print doubles in this way.
+  if (written === shortest) return false;
+  const digits = digitsOf(written);
+  if (digits === digitsOf(shortest)) return false;
   return (
     Math.abs(read) >= MAX_PRINTED_DOUBLE || digits.length > 100 || digits !== digitsOf(read.toPrecision(digits.length))
   );

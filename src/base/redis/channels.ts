@@ -89,6 +89,13 @@ export class Channels<T> {
     this.#retry = setTimeout(() => void this.#resubscribe(), AGAIN_MS).unref();
   }
 
+  /** Reconnects unless Redis responds. A connection that only listens would not notice that it has died silently. */
+  async probe(): Promise<void> {
+    // An embedded connection has no socket.
+    const { status, stream } = this.#subscriber as Pick<Redis, 'status'> & Partial<Redis>;
+    if (status === 'ready') await this.#subscriber.ping().catch((error) => stream?.destroy(error));
+  }
+
   /**
    * Resolves once the listeners have received everything published before this call. Redis responds in order on a
    * connection, so the reply to a PING arrives after those messages.

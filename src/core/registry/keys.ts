@@ -64,5 +64,9 @@ export const registryKeys = {
     (instance: string) => `instance:${instance}`,
     'channel per instance; notices and cancellations. Its subscriber count shows whether the process is alive',
   ),
+  assignedChannel: key(
+    (instance: string) => `assigned:${instance}`,
+    'channel per instance; the tasks that are assigned to its agent',
+  ),
   registryChannel: key('registry', 'channel; registry changes'),
 };

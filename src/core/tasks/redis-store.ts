@@ -48,6 +48,6 @@ export function redisTaskStore(
     ...redisBacklog(connection),
     ...redisGates(connection),
     ...redisPins(connection),
-    ...redisRouting(connection),
+    ...redisRouting(connection, subscriber),
   };
 }

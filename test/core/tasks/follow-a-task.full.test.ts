@@ -79,16 +79,10 @@ describe('a task', () => {
     const halve = capability('halve').handle((input) => (input as { n: number }).n / 2);
     const halver = await w.join('halver', halve, { concurrency: 1 });
     await w.assigns('halver', 'halve');
-    const wire = await tap('assigned', halver.instance.id);
     const task = await w.client.submit('halve', { n: 42 });
     expect(await w.client.result(task)).toBe(21);
     expect(w.seen('task.dispatched', { task: task.id })).toMatchObject([
       { exchange: `${w.prefix}.assigned`, routing_key: halver.instance.id },
-    ]);
-    const { properties, content } = await wire.first;
-    expect(properties).toMatchObject({ type: 'assigned', deliveryMode: 1 });
-    expect(JSON.parse(content.toString())).toMatchObject([
-      { grant: { id: task.id, attempt: 1 }, message: { capability: 'halve', parameters: { n: 42 } } },
     ]);
     expect(await w.client.task(task.id)).toMatchObject({ status: 'completed', attempt: 1, agent: halver.instance.id });
 

@@ -59,6 +59,8 @@ export class Fleet {
   /** How long the response to a claim or a settlement travels after the store has applied it. */
   responseMs = 0;
   running = 0;
+  losesAssignments = false;
+  readonly #onMissed: (() => void)[] = [];
   readonly #capabilities: number;
   #client: Client | undefined;
 
@@ -114,6 +116,11 @@ export class Fleet {
     ports.tasks.pick = (request) => respond(pick(request));
     ports.tasks.settle = (settlement) =>
       respond(this.settleMs === 0 ? settle(settlement) : sleep(clock, this.settleMs).then(() => settle(settlement)));
+    const { onAssigned } = ports.tasks;
+    ports.tasks.onAssigned = (holder, listener, onMissed) => {
+      this.#onMissed.push(onMissed);
+      return onAssigned(holder, (task) => this.losesAssignments || listener(task), onMissed);
+    };
     const offers = Array.from({ length: this.#capabilities }, (_, i) =>
       capability(`c${i}`, { breaker: BREAKER }).handle(async (input, context) => {
         const { id: task, agent, priority } = context;
@@ -151,9 +158,10 @@ export class Fleet {
     return ids;
   }
 
-  /** The client's assignment messages are lost from now on. */
-  loseAssignments(): void {
-    this.#client!.instance.ports.bus.send = () => undefined;
+  /** Breaks and restores the connections on which the agents receive assigned tasks. */
+  reconnect(): void {
+    this.losesAssignments = false;
+    for (const onMissed of this.#onMissed) onMissed();
   }
 
   async #step(maxMs: number): Promise<void> {

@@ -381,13 +381,13 @@ it('does not return a message until it reaches the delivery limit, however often
 
 it('recovers a task within a second after a reconnect if its assignment was lost', async () => {
   const fleet = await new Fleet().open();
-  const { instance } = await fleet.join('ann', { concurrency: 1 });
+  await fleet.join('ann', { concurrency: 1 });
   await fleet.advance(100);
-  fleet.loseAssignments();
+  fleet.losesAssignments = true;
   const [lost] = await fleet.submit([{ ms: 10 }]);
   await fleet.advance(100);
   expect(fleet.started).toEqual([]);
-  fleet.world.broker.cut(instance.ports.bus);
+  fleet.reconnect();
   await fleet.advance(1000);
   expect(fleet.started.map(({ id }) => id)).toEqual([lost]);
 });

@@ -54,8 +54,6 @@ export interface MailHandlers {
   onRequest?(event: RequestEvent, message: IncomingMessage): void;
   onResponse?(event: ResponseEvent, message: IncomingMessage): void;
   onControl?(command: ControlCommand): void;
-  /** Tasks that the store has assigned to the agent of this process. */
-  onAssigned?(message: IncomingMessage): void;
 }
 
 /** Commands that managers, the CLI and subscribers send to every process by `muster.broadcast`. */
@@ -139,11 +137,6 @@ export class Mailbox {
     const isBroadcast = routingKey === '' || routingKey === BROADCAST_KEY;
     if (isBroadcast && exchange !== exchangeName(this.#deps.prefix, 'broadcast')) return;
     try {
-      if (exchange === exchangeName(this.#deps.prefix, 'assigned')) {
-        this.#checkAssigning(message.userId);
-        for (const handlers of this.#handlers) handlers.onAssigned?.(message);
-        return;
-      }
       const body = this.#parse(message);
       // Other programs may name the type only in the body.
       const isResponse = !message.type && Object(body).event_type === 'agent_response';
@@ -216,15 +209,6 @@ export class Mailbox {
     if (headers[RELAYED] === true && user !== undefined && !isAgentUser(this.#deps.prefix, user)) return;
     const why = senderProblem(this.#deps.identity, this.#deps.prefix, agent, user);
     if (why !== undefined) throw Forbidden(`To answer as agent '${agent}'`, why);
-  }
-
-  /** An agent with its own user may not assign tasks. The broker and Redis enforce this too. */
-  #checkAssigning(user: string | undefined): void {
-    const { identity, prefix } = this.#deps;
-    if (user === undefined && identity === 'required')
-      throw Forbidden('To assign tasks', 'the message lacks the AMQP property user_id');
-    if (user !== undefined && identity !== 'off' && isAgentUser(prefix, user))
-      throw Forbidden('To assign tasks', `the message was sent by the user '${user}'`);
   }
 
   async close(): Promise<void> {

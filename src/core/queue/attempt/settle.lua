@@ -99,6 +99,8 @@ local function settle(settlement, changes)
   budget = policies.admit(budget, ready)
   resume_waiters(ready)
   for n = 1, #ready do
+    -- A manager may end an attempt too, but only its own agent completes it.
+    if verdict == 'complete' then ready[n].caller = task.holder end
     if not declined[ready[n].id] then released[#released + 1] = ready[n] end
   end
   -- Its own agent needs no message for a dependent.

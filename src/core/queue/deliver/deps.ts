@@ -5,7 +5,7 @@ import type { Clock } from '../../../base/time/clock.js';
 import type { Emitter } from '../../emitter.js';
 import type { QueueStore } from '../task/store.js';
 import type { ReadyTask } from '../task/store-types.js';
-import type { AssignedSender } from './assigned/sender.js';
+import type { Assignments } from './assignments.js';
 
 export interface DispatcherDeps {
   readonly bus: Bus;
@@ -18,7 +18,7 @@ export interface DispatcherDeps {
   /** Ends a task whose message the broker will never accept. */
   readonly giveUp: (id: string, error: unknown) => Promise<void>;
   /** Sends tasks that are already assigned to an agent. */
-  readonly assigned: AssignedSender;
+  readonly assigned: Assignments;
 }
 
 /** `checks`: how many times the task was checked for a lost message before this copy (rules/outbox.ts). */

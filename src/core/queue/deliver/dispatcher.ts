@@ -18,7 +18,7 @@ import { sleep } from '../../../base/time/clock.js';
 import type { PendingWork } from '../../pending-work.js';
 import { withRequest } from '../replies/request.js';
 import type { ReadyTask } from '../task/store-types.js';
-import { isAssigned } from './assigned/sender.js';
+import { isAssigned } from './assignments.js';
 import { Confirmations, messageOf } from './confirmations.js';
 import type { DispatcherDeps, Sending } from './deps.js';
 import { type Deferrals, type RelayOutlet, relay } from './relay.js';
@@ -62,7 +62,7 @@ export class Dispatcher {
   dispatch(tasks: readonly Sending[], tries = 0): void {
     const messages: Sending[] = [];
     for (const task of tasks) {
-      if (isAssigned(task)) this.#deps.assigned.send(task);
+      if (isAssigned(task)) this.#deps.assigned.add(task);
       else if (task.isListed === true) this.#deps.assigned.keep(task);
       else messages.push(task);
     }
@@ -210,7 +210,7 @@ export class Dispatcher {
     if (bus.hasUnwritten === undefined) return;
     if (bus.state === 'connecting') await bus.reconnected?.();
     const deadline = clock.monotonic() + SENT_MS;
-    // Assignments and socket writes are gathered until the end of the tick.
+    // Socket writes are gathered until the end of the tick.
     await nextTurn();
     const hasUnsent = (): boolean => this.#postponed > 0 || bus.hasUnwritten!();
     while (bus.state === 'ready' && hasUnsent() && !this.#stopped && clock.monotonic() < deadline)
@@ -219,7 +219,6 @@ export class Dispatcher {
 
   /** Resolves once every task passed in so far has been confirmed or abandoned. */
   async flushed(): Promise<void> {
-    this.#deps.assigned.flush();
     if (this.#inFlight > 0) await new Promise<void>((resolve) => this.#idle.push(resolve));
     await this.#confirmations.flush();
   }
@@ -237,7 +236,7 @@ export class Dispatcher {
 
   /** Whether the store may assign tasks to agents with free slots. CloudEvents consumers expect all tasks in queues. */
   get assigns(): boolean {
-    return !this.#deps.cloudEvents && this.#deps.assigned.isPossible;
+    return !this.#deps.cloudEvents && !this.#stopped;
   }
 
   stop(): void {

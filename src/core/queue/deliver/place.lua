@@ -71,6 +71,9 @@ local function add_assignment(described, holder, grant)
   described[10], described[13], described[14] = '', holder, grant
 end
 
+-- That agent was sent the task, and has received it unless `is_unheard`.
+local function mark_sent(described, is_unheard) described[10] = is_unheard and 'unheard' or 'sent' end
+
 local function unlist(id, task)
   local list = task.listed_in
   task.listed_in = nil

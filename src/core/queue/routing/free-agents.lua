@@ -7,6 +7,7 @@
 
 -- @include core/queue/task/common
 -- @include opening
+-- @include assignments
 
 -- With more agents than this, a random sample of this size is compared.
 local MAX_COMPARED = '32'
@@ -147,11 +148,12 @@ local function assign(id, task, collected, may_buffer, preferred)
     collect(collected, held, id)
   else
     agent.is_writable = redis.acl_check_cmd('SADD', held, id)
+      and redis.acl_check_cmd('PUBLISH', KEY.assignedChannel(agent.instance), '')
     if agent.is_writable then redis.call('SADD', held, id) end
   end
   if not agent.is_writable then
-    -- The caller is an agent with its own Redis user, which may write only that agent's set. Other callers can still
-    -- assign tasks.
+    -- The caller is an agent with its own Redis user, which may write only that agent's set and channel. Other callers
+    -- can still assign tasks.
     openings_of[task.capability] = {}
     return nil
   end
@@ -159,4 +161,4 @@ local function assign(id, task, collected, may_buffer, preferred)
   return agent.instance
 end
 
-return { assign = assign, use_queues = use_queues }
+return { assign = assign, use_queues = use_queues, send = send, flush = flush }

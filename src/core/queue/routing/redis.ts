@@ -1,8 +1,12 @@
 // The Redis implementation of store.ts.
 
+import type { Redis } from 'ioredis';
+import { Channels } from '../../../base/redis/channels.js';
 import { batchedOn } from '../../../base/redis/in-process.js';
 import { type Argument, loadReader, loadScript, type Reply } from '../../../base/redis/script.js';
-import { readyTask, readyTasks } from '../task/answers.js';
+import type { TaskMessage } from '../../tasks/contract.js';
+import type { ClaimedTask } from '../attempt/claimed.js';
+import { type GrantReply, grant, readyTask, readyTasks, rootOf } from '../task/answers.js';
 import { BATCH, type TaskConnection } from '../task/connection.js';
 import type { AssignedTask } from '../task/store-types.js';
 import { NO_PICKS } from './pick-lists.js';
@@ -15,7 +19,22 @@ const scripts = {
   countPicks: loadReader(FOLDER, 'count-picks'),
 };
 
-export function redisRouting({ redis, execute }: TaskConnection): RoutingStore {
+type Sent = [[id: string, granted: GrantReply, traceparent: string, root: string, hops: string], TaskMessage];
+
+/** Decodes a message of assignments.lua. */
+function assignedTasks(text: string): ClaimedTask[] {
+  return (JSON.parse(text) as Sent[]).map(([[id, granted, traceparent, root, hops], message]) => ({
+    grant: grant(id, granted),
+    message,
+    traceparent,
+    root: root || rootOf(id),
+    hops: Number(hops),
+  }));
+}
+
+export function redisRouting({ redis, keys, execute }: TaskConnection, subscriber: Redis): RoutingStore {
+  const assignments = new Channels(subscriber, assignedTasks);
+
   async function pickBatch(items: readonly PickRequest[]): Promise<Picked[]> {
     const args: Argument[] = [];
     for (const { holder, kind, priority, agent, capabilities, failing = [] } of items)
@@ -32,6 +51,11 @@ export function redisRouting({ redis, execute }: TaskConnection): RoutingStore {
       const openings = capabilities.flatMap(({ name, slots, urgent, prefetch = 0 }) => [name, slots, urgent, prefetch]);
       return (await execute(scripts.setOpenings, [instance, ...openings])) === 1;
     },
+
+    onAssigned: (instance, listener, onMissed) =>
+      assignments.listen(keys.assignedChannel(instance), listener, onMissed),
+
+    probeAssignments: () => assignments.probe(),
 
     async countPicks({ agent, holder = '', capabilities }) {
       const reply = await execute(scripts.countPicks, [agent, holder, ...capabilities]);

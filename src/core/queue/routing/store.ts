@@ -1,6 +1,8 @@
 // The part of the task store that brings tasks to agents without a queue.
 
 import type { PriorityClass } from '../../../base/priority.js';
+import type { Cancel } from '../../../base/time/clock.js';
+import type { ClaimedTask } from '../attempt/claimed.js';
 import type { AssignedTask, ReadyTask } from '../task/store-types.js';
 import type { PickCounts, PickKind } from './pick-lists.js';
 
@@ -52,6 +54,10 @@ export interface Picked {
 export interface RoutingStore {
   /** Records how many directly assigned tasks an agent accepts. Returns false if the instance is no longer an agent. */
   setOpenings(openings: Openings): Promise<boolean>;
+  /** Passes on the tasks that the calls of other instances assign to this one. `onMissed`: some may have been lost. */
+  onAssigned(instance: string, listener: (task: ClaimedTask) => void, onMissed: () => void): Promise<Cancel>;
+  /** Replaces the connection of those listeners if it does not respond. */
+  probeAssignments(): Promise<void>;
   countPicks(scope: PickScope): Promise<Counted>;
   /** Grants the listed task of a kind and class that has waited longest. */
   pick(request: PickRequest): Promise<Picked>;

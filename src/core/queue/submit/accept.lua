@@ -17,6 +17,7 @@ local into_sorted_sets, batch = {}, { held = {} }
 local function write_accepted()
   write_index('ZADD', into_sorted_sets)
   write_index('SADD', batch.held)
+  if batch.has_sent then batch.unheard = lazy.free_agents.flush() end
   flush_notices()
 end
 
@@ -227,15 +228,23 @@ local function start_new(submission)
   local task, taker = submission.task, submission.options.taker
   local claimer = taker ~= '*' and taker or nil
   is_delivered[task] = claimer
+  if not claimer and #submission.body > NOTICE_BYTES then needs_slot[task] = true end
   local grant, holder = try_start(submission.id, task, claimer, batch, submission.fields)
-  if grant and claimer then lazy.require_lease(claimer) end
-  return grant and 'running ' .. holder .. ' ' .. grant
+  if not grant then return nil end
+  if claimer then
+    lazy.require_lease(claimer)
+  elseif holder ~= task.owner then
+    lazy.free_agents.send(holder, submission.id, task, submission.body, grant)
+    batch.has_sent = true
+    return 'sent ' .. holder .. ' ' .. grant
+  end
+  return 'running ' .. holder .. ' ' .. grant
 end
 
 -- `submission`: a result of decode_submission.
 -- -> one of the following. The caller already has the task's data, so the answer omits it:
 --   "ready" | "listed": ready, without a message | "waits" |
---     "running <instance of the agent> <grant>": stored
+--     "running <the caller's instance> <grant>" | "sent <instance of another agent> <grant>": stored
 --   {"duplicate"[, its trace if it has the same fingerprint]}: the same task was already submitted
 --   {"conflict"}: a different task or run has this id
 --   {"deduplicated", id of the task that holds the unique key}

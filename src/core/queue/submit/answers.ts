@@ -5,7 +5,7 @@ import { type Building, grant } from '../task/answers.js';
 import type { ReadyTask } from '../task/store-types.js';
 import type { AboveWatermark, NewTask, Refused, SubmitAnswer, SubmitContext } from './store.js';
 
-const RUNNING = /^running (\S+) (.*)$/s;
+const RUNNING = /^(running|sent|unheard) (\S+) (.*)$/s;
 
 /** The reply of watermark.lua. */
 export const fullAnswer = ([, used, max, lossy, isEmbedded]: readonly Reply[]): AboveWatermark => ({
@@ -42,8 +42,9 @@ export function submitAnswer(reply: Reply, task: NewTask, context: SubmitContext
   const ready = describe(task, context);
   if (task.hasMessage === true) ready.hasMessage = true;
   if (reply === 'listed') ready.isListed = true;
-  const [, holder, granted] = RUNNING.exec(reply) ?? [];
+  const [, delivery, holder, granted] = RUNNING.exec(reply) ?? [];
   if (holder !== undefined) ready.assigned = { holder, grant: grant(task.id, granted!) };
+  if (delivery === 'sent' || delivery === 'unheard') ready.delivery = delivery;
   return { outcome: 'accepted', ready };
 }
 

@@ -437,7 +437,7 @@ if last == '1' then
   end
   more = release_dependents(parents, BUDGET, ready, ended)
   resume_waiters(ready)
-  if assigns == '1' then lazy.assign_all(ready) end
+  if assigns == '1' then lazy.assign_all(ready, owner) end
 elseif is_loaded('order') then
   -- A discarded task held an order key. A manager dispatches its successor.
   lazy.order.advance({})

@@ -5,7 +5,8 @@
 --   '<max> <root>': the descendant limit of its root | '' if the task is not a descendant
 --   its ancestors, as cancel-gate.lua reads them
 --   then the arguments of submission-codec.lua
--- Reply, per task: {"archived", id}, {"too_many"}, {"tree_cancelled", top}, or the result of accept.lua
+-- Reply, per task: {"archived", id}, {"too_many"}, {"tree_cancelled", top}, or the result of accept.lua, with
+-- "unheard" instead of "sent" if the agent has not received the task
 
 -- @include core/queue/task/prelude
 -- @include core/queue/graph/cancellation/cancel-gate
@@ -41,4 +42,8 @@ write_after(function()
     end
   end
 end, write_accepted)
+for n, answer in ipairs(batch.unheard and next(batch.unheard) and answers or {}) do
+  local holder = type(answer) == 'string' and string.match(answer, '^sent (%S+)')
+  if holder and batch.unheard[holder] then answers[n] = 'unheard' .. string.sub(answer, #'sent' + 1) end
+end
 return answers

@@ -9,7 +9,7 @@ import type { Grant, ReadyTask, SettleAnswer } from './store-types.js';
 export type ReadyReply = [
   ...[id: string, capability: string, priority: PriorityClass, attempt: number, body: string],
   ...[traceparent: string, root: string, hops: number, assignedTo: string],
-  ...[place: '' | 'listed' | 'queued' | 'handed', deaths: number, request: string],
+  ...[place: '' | 'listed' | 'queued' | 'handed' | 'sent' | 'unheard', deaths: number, request: string],
 ];
 type EndedReply = [id: string, capability: string, state: FinalState, reason: TaskReason, isAnnounced?: 1];
 /** A ReadyReply plus the fields that `add_assignment` adds for an assigned task. */
@@ -52,6 +52,7 @@ export function readyTask(reply: Reply): ReadyTask {
   if (place === 'listed') task.isListed = true;
   if (place === 'handed') task.isHandedOver = true;
   if (place === 'queued') task.hasMessage = true;
+  if (place === 'sent' || place === 'unheard') task.delivery = place;
   if (deaths !== 0) task.deaths = deaths;
   if (request !== '') task.reply = request;
   if (holder !== undefined) task.assigned = { holder, grant: grant(id, granted!) };

@@ -71,7 +71,7 @@ export const taskEvents = {
     level: 'debug',
     message: (e) => `task ${e.task} is ready`,
   }),
-  /** RabbitMQ confirmed the task's message. */
+  /** RabbitMQ confirmed the task's message. For a task that skipped its queue, `exchange` ends with `.assigned`. */
   'task.dispatched': event<OfTask & { readonly exchange: string; readonly routing_key: string }>({
     level: 'debug',
     message: (e) => `task ${e.task} dispatched to ${e.exchange}, key ${e.routing_key}`,

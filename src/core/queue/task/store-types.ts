@@ -29,8 +29,10 @@ export interface ReadyTask {
   readonly hasMessage?: boolean;
   /** The request for a reply that the task keeps. */
   readonly reply?: string;
-  /** Set if the task is already assigned. Its message must go directly to that agent, not to a queue. */
+  /** Set if the task is already assigned, and so gets no message in a queue. */
   readonly assigned?: Assignment;
+  /** The store has sent the task to its agent. 'unheard': that agent was not connected. Unset: the agent is the caller. */
+  readonly delivery?: 'sent' | 'unheard';
 }
 
 export type AssignedTask = ReadyTask & { readonly assigned: Assignment };

@@ -4,13 +4,13 @@
 
 import { RETRY_DELAY_MS } from '../../../base/async/retry-call.js';
 import { repeat, reportFailure, type Service } from '../../../base/async/service.js';
-import { assignedTopology } from '../../../base/bus/topology.js';
+import { isStoreOutage } from '../../../base/errors/store-outage.js';
 import { toClass } from '../../../base/priority.js';
+import { isDenied } from '../../../base/redis/store-errors.js';
 import { type Cancel, sleep } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
 import { assignedTask } from '../../queue/attempt/claim.js';
 import type { ClaimedTask } from '../../queue/attempt/claimed.js';
-import { decodeTasks } from '../../queue/deliver/assigned/message.js';
 import { LocalWork } from './local-tasks.js';
 import type { Scheduler } from './scheduler.js';
 
@@ -29,6 +29,8 @@ export interface AssignedSourceDeps {
   readonly capabilities: readonly string[];
   readonly scheduler: Scheduler;
   readonly onWork: (work: LocalWork) => void;
+  /** Called after a broken connection, with which assigned tasks may have been lost. */
+  readonly onMissed: () => void;
 }
 
 export class AssignedSource {
@@ -53,41 +55,37 @@ export class AssignedSource {
 
   /** Opens in the background, so that the agent starts sooner. */
   start(): void {
-    const { config, ports, assigned, mailbox } = this.#deps.instance;
+    const { config, ports, assigned } = this.#deps.instance;
     if (config.MUSTER_ASSIGN === 'off') return;
-    mailbox.add({ onAssigned: (message) => this.#receive(decodeTasks(message)) });
     this.#subscriptions = [
-      assigned.useAgent((task) => this.#receive([assignedTask(task)])),
+      assigned.useAgent((task) => this.#receive(assignedTask(task))),
       ports.bus.onState(() => this.updateOpenings()),
     ];
     void this.#open();
   }
 
   async #open(): Promise<void> {
-    const { instance } = this.#deps;
-    const { config, ports, emitter } = instance;
+    const { instance, onMissed } = this.#deps;
+    const { ports, emitter } = instance;
     while (this.#state === 'new' && !instance.closed) {
       try {
-        await ports.bus.declare(assignedTopology(config.MUSTER_PREFIX, instance.id));
-        if (this.#state !== 'new') return;
+        const unsubscribe = await ports.tasks.onAssigned(instance.id, (task) => this.#receive(task), onMissed);
+        if (this.#state !== 'new') return unsubscribe();
+        this.#subscriptions.push(unsubscribe);
         this.#state = 'open';
         void this.#rewrites.start();
         this.updateOpenings();
       } catch (error) {
-        const { code } = error as { code?: unknown };
         if (instance.closed) return;
         reportFailure(emitter, 'assigned tasks', error);
-        if (code !== 'BROKER_UNAVAILABLE') return;
+        if (!isStoreOutage(error) || isDenied(error)) return;
         await sleep(ports.clock, RETRY_DELAY_MS);
       }
     }
   }
 
-  #receive(tasks: readonly ClaimedTask[]): void {
-    for (const task of tasks) {
-      const priority = toClass(task.message.priority);
-      this.#deps.onWork(LocalWork.ofTask(task, priority));
-    }
+  #receive(task: ClaimedTask): void {
+    this.#deps.onWork(LocalWork.ofTask(task, toClass(task.message.priority)));
     this.#onArrival?.();
   }
 

@@ -149,7 +149,13 @@ export class Intake {
       onWork,
       onChange: update,
     });
-    this.#assigned = new AssignedSource({ instance, capabilities, scheduler, onWork });
+    this.#assigned = new AssignedSource({
+      instance,
+      capabilities,
+      scheduler,
+      onWork,
+      onMissed: () => this.runner.lostClaims.onReconnected(),
+    });
     this.#picks = new PickSource(instance, agentId, scheduler, this.#assigned);
     this.#lent = new LentSlots({
       agents: ports.agents,

@@ -3,7 +3,6 @@
 // process would recover these tasks.
 
 import { repeat, type Service } from '../../../base/async/service.js';
-import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
 import { handBack } from '../../queue/attempt/settle.js';
 
@@ -20,13 +19,17 @@ export interface LostClaimsDeps {
   readonly onHandedBack: (id: string) => void;
 }
 
-export function lostClaims(instance: CoreInstance, { isOurs, onListed, onHandedBack }: LostClaimsDeps): Service {
+export interface LostClaims extends Service {
+  /** Checks now, because assignments that were on their way when the connection broke are lost. */
+  onReconnected(): void;
+}
+
+export function lostClaims(instance: CoreInstance, { isOurs, onListed, onHandedBack }: LostClaimsDeps): LostClaims {
   const { ports, emitter, id: holder } = instance;
   const { tasks, clock } = ports;
   /** By task: when it was first found missing, on the monotonic clock. */
   let suspects: ReadonlyMap<string, number> = new Map();
   let hasReconnected = false;
-  let unsubscribe: Cancel | undefined;
 
   /** Hands back the tasks that are still missing. This does not count as a failed attempt. */
   const check = async (): Promise<number> => {
@@ -38,29 +41,25 @@ export function lostClaims(instance: CoreInstance, { isOurs, onListed, onHandedB
     const missing = listed.filter((id) => !isOurs(id));
     const now = clock.monotonic();
     suspects = new Map(missing.map((id) => [id, suspects.get(id) ?? now]));
+    let hasLost = false;
     for (const [id, since] of suspects) {
       const token = now - since >= CONFIRM_MS ? await tasks.token(id, holder) : undefined;
       // The task may have started here during the lookup.
       if (token === undefined || isOurs(id)) continue;
       onHandedBack(id);
+      hasLost = true;
       await handBack(instance, { id, token, holder });
     }
+    if (hasLost) await tasks.probeAssignments();
     return hasReconnected ? 0 : nextMs;
   };
   const loop = repeat('strays', check, { clock, emitter, everyMs: CHECK_MS, startsWithWait: true });
   return {
-    start() {
-      // Assignments that were on their way when the connection broke are lost.
-      unsubscribe = ports.bus.onState((state) => {
-        if (state !== 'ready') return;
-        hasReconnected = true;
-        loop.runNow();
-      });
-      return loop.start();
-    },
-    stop() {
-      unsubscribe?.();
-      return loop.stop();
+    start: () => loop.start(),
+    stop: () => loop.stop(),
+    onReconnected() {
+      hasReconnected = true;
+      loop.runNow();
     },
   };
 }

@@ -29,7 +29,7 @@ import type { Offer } from '../capability.js';
 import type { ClaimVerifier } from './claim-verifier.js';
 import { decline } from './decline.js';
 import { type LocalTasks, LocalWork } from './local-tasks.js';
-import { lostClaims } from './lost-claims.js';
+import { type LostClaims, lostClaims } from './lost-claims.js';
 import type { OpenCapabilities } from './open-capabilities.js';
 import type { ReleaseWatch } from './release-watch.js';
 import type { Scheduler } from './scheduler.js';
@@ -57,6 +57,7 @@ export interface TaskRunnerDeps {
 }
 
 export class TaskRunner {
+  readonly lostClaims: LostClaims;
   readonly #deps: TaskRunnerDeps;
   readonly #ackAfterMs: number;
   readonly #services: readonly Service[];
@@ -74,13 +75,14 @@ export class TaskRunner {
     this.#deps = deps;
     this.#ackAfterMs = deps.ackAfterMs ?? ACK_AFTER_MS;
     const everyMs = Math.min(30_000, this.#ackAfterMs / 2);
+    this.lostClaims = lostClaims(instance, {
+      isOurs: (id) => tasks.has(id),
+      // A handler that waits then stores its suspension again. Any other attempt ignores the call.
+      onListed: (id) => tasks.running(id)?.attempt?.recall(),
+      onHandedBack: (id) => verifier.doubt(id),
+    });
     this.#services = [
-      lostClaims(instance, {
-        isOurs: (id) => tasks.has(id),
-        // A handler that waits then stores its suspension again. Any other attempt ignores the call.
-        onListed: (id) => tasks.running(id)?.attempt?.recall(),
-        onHandedBack: (id) => verifier.doubt(id),
-      }),
+      this.lostClaims,
       repeat('acks', async () => this.#settleOld(), { clock: ports.clock, emitter, everyMs, startsWithWait: true }),
     ];
   }

@@ -203,6 +203,13 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
       );
       return known.every(Boolean);
     },
+    async onAssigned(...args) {
+      const ends = await router.all((store) => store.onAssigned(...args));
+      return () => {
+        for (const end of ends) end();
+      };
+    },
+    probeAssignments: async () => void (await router.all((store) => store.probeAssignments())),
     setGates: async (gates) => void (await router.all((store) => store.setGates(gates))),
     missing: (ids) => router.filter(ids, (store, some) => store.missing(some)),
     overdue: (graceMs, limit) => router.upTo(limit, (store, some) => store.overdue(graceMs, some)),

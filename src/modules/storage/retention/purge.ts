@@ -16,7 +16,7 @@ import { markIngested } from './tombstones.js';
 
 /**
  * A process that has assigned a task checks for up to 6 s that Redis has not lost it, and would store a purged task
- * again (assigned/sender.ts).
+ * again (deliver/assignments.ts).
  */
 const MIN_AGE_MS = 7000;
 /** How far the caller's clock may be ahead of that of Redis. */

@@ -92,7 +92,7 @@ function fullAgent(prefix: string, agent: RosterAgent): BrokerUser {
       own,
       inbox(prefix, id),
       taskQueues(prefix, capabilities),
-      exchanges(prefix, 'request', 'reply', 'assigned', ...eventsFor(agent)),
+      exchanges(prefix, 'request', 'reply', ...eventsFor(agent)),
     ),
     topics: [
       topic(prefix, 'task', `^task\\.${targets}\\.p[0-3]$`, NOTHING),
@@ -100,8 +100,6 @@ function fullAgent(prefix: string, agent: RosterAgent): BrokerUser {
       topic(prefix, 'request', anyKey('request'), `^(${ownKeys('request', [id])}|${BROADCAST_KEY})?$`),
       topic(prefix, 'reply', anyKey('reply'), `^${ownKeys('reply', [id])}$`),
       topic(prefix, 'event', EVENT, '^event\\.'),
-      // The agent receives tasks assigned to it, and cannot assign tasks to others.
-      topic(prefix, 'assigned', NOTHING, `^${id}${SUFFIX}$`),
       // For messages that the agent cannot read. Only managers write the dead letters of tasks.
       topic(prefix, 'dlx', '^malformed\\.task$', NOTHING),
       ...delayQueues(prefix).map((exchange) => ({
@@ -162,7 +160,7 @@ function otherUser(prefix: string, user: RosterUser, instances: readonly string[
           counted,
           exchanges(
             prefix,
-            ...(['task', 'agent', 'assigned', 'request', 'reply', 'event', 'broadcast', 'submit', 'dlx'] as const),
+            ...(['task', 'agent', 'request', 'reply', 'event', 'broadcast', 'submit', 'dlx'] as const),
             'unrouted',
           ),
         ),
@@ -177,11 +175,10 @@ function otherUser(prefix: string, user: RosterUser, instances: readonly string[
       return {
         name,
         configure: whole(own, ...replies),
-        write: whole(own, exchanges(prefix, 'task', 'agent', 'assigned', 'request', 'event', 'broadcast', 'submit')),
+        write: whole(own, exchanges(prefix, 'task', 'agent', 'request', 'event', 'broadcast', 'submit')),
         read: whole(own, ...replies, exchanges(prefix, 'request', 'reply', ...eventsFor(user))),
         topics: [
           topic(prefix, 'task', `^task\\.${NAME}\\.p[0-3]$`, NOTHING),
-          topic(prefix, 'assigned', `^${ID}$`, NOTHING),
           topic(prefix, 'request', anyKey('request'), `^(${ownKeys('request', instances)}|${BROADCAST_KEY})?$`),
           topic(prefix, 'reply', NOTHING, `^${ownKeys('reply', instances)}$`),
           topic(prefix, 'event', EVENT, '^event\\.'),

@@ -216,6 +216,8 @@ function agent(prefix: string, { id, pool }: RosterAgent): string[] {
     `~${all.held(OVER_HTTP + instance)}`,
     ...readable(all),
     ...channels(all),
+    // The agent receives the tasks that are assigned to it, and cannot assign tasks to others.
+    `&${all.assignedChannel(instance)}`,
     ...allowed(COMMANDS),
     // To take over from a dead agent, a script removes the task from that agent's set. It can add tasks only to its own
     // set.
@@ -243,7 +245,7 @@ function client(prefix: string): string[] {
   const all = keysFor(prefix);
   const patterns = patternsOf(all);
   const keys = new Set([...patterns.values()].map((pattern) => `~${pattern}`));
-  return [...keys, ...readable(all), ...channels(all), ...allowed(COMMANDS)];
+  return [...keys, ...readable(all), ...channels(all), `&${all.assignedChannel('*')}`, ...allowed(COMMANDS)];
 }
 
 /** A client that may also append to the journal, to record what it declares at the broker. */
@@ -270,7 +272,7 @@ const channels = (keys: Keys): string[] => [...new Set(CHANNELS.map((name) => `&
 
 function patternsOf(keys: Keys): Map<KeyName, string> {
   const names = (Object.keys(keys) as (KeyName | 'prefix')[]).filter(
-    (name): name is KeyName => name !== 'prefix' && !CHANNELS.includes(name) && !NOT_FOR_AGENTS.includes(name),
+    (name): name is KeyName => name !== 'prefix' && name !== 'assignedChannel' && !CHANNELS.includes(name) && !NOT_FOR_AGENTS.includes(name),
   );
   return new Map(names.map((name) => [name, patternOf(keys, name)]));
 }

@@ -3,7 +3,6 @@
 import type { Client } from '../../../../src/app/client/client.js';
 import { Instance } from '../../../../src/app/instance.js';
 import { repeat } from '../../../../src/base/async/service.js';
-import { assignedTopology } from '../../../../src/base/bus/topology.js';
 import type { AgentRecord } from '../../../../src/core/registry/contract.js';
 import { agent, capability, workflow } from '../../../../src/index.js';
 import { httpAgentsOf } from '../../../../src/interfaces/http-agents/agents.js';
@@ -94,7 +93,7 @@ export const START = { SDK: withSdk, HTTP: overHttp, AMQP: overAmqp };
  */
 export async function stall({ instance: { ports, config } }: Client, former: AgentRecord): Promise<Running> {
   const instance = await Instance.open(ports, config, former.agent_id);
-  const { agents, tasks, bus, clock } = instance.ports;
+  const { agents, tasks, clock } = instance.ports;
   const { agent_id: id, kind } = former;
   const holder = kind === 'full' ? instance.id : former.instance;
   await agents.join(former, holder, kind, LEASE_MS);
@@ -102,7 +101,8 @@ export async function stall({ instance: { ports, config } }: Client, former: Age
     void (await agents.beat(holder, LEASE_MS, kind === 'full' ? 5000 : undefined));
   await beat();
   if (kind === 'full') {
-    await bus.declare(assignedTopology(instance.config.MUSTER_PREFIX, holder));
+    const ignore = (): void => undefined;
+    await tasks.onAssigned(holder, ignore, ignore);
     await tasks.setOpenings({ instance: holder, capabilities: [{ name: 'job', slots: 1, urgent: 1 }] });
   }
   const beats = repeat('lease', beat, { clock, emitter: instance.emitter, everyMs: 5000 });

@@ -2,7 +2,7 @@
 import type { NewTask } from '../store.js';
 
 /**
- * RabbitMQ keeps assignment messages in memory, so larger bodies go through a queue. Must match MAX_BYTES in
+ * Redis disconnects a subscriber with too much unread data, so larger bodies go through a queue. Must match MAX_BYTES in
  * assign-ready.lua.
  */
 const MAX_BYTES = 65_536;
