@@ -31,6 +31,7 @@ const figures = {
   ...require('./figures/python.cjs'),
   ...require('./figures/graphs.cjs'),
   ...require('./figures/trees.cjs'),
+  ...require('./figures/growth.cjs'),
   ...require('./figures/streams.cjs'),
   ...require('./figures/standing.cjs'),
   ...require('./figures/load.cjs'),
