@@ -287,7 +287,7 @@ export const storedDelivery = z.object({
   encoding: z.string().optional(),
   /** Set if it came from another application's queue. */
   message: queueMessage.optional(),
-  /** See trim.ts. */
+  /** See release-0.7/trimmed.ts. */
   partial: z.array(z.array(z.string())).optional(),
   receipts: z.object({
     keys: z.tuple([z.string()], z.string()),

@@ -45,7 +45,7 @@ export const DeliveryNotKept = defineError(
   'PAYLOAD_TOO_LARGE',
   { status: 413, retryable: false },
   (why: string) =>
-    `The delivery must wait (${why}), but is too large to keep. Nothing was started; deliver it again later, or add a blob store.`,
+    `The delivery cannot start its work now (${why}), and is too large to keep. Nothing was started; add a blob store or remove that obstacle, and deliver it again.`,
 );
 export const HookFailed = defineError(
   'DELIVERY_FAILED',

@@ -37,11 +37,11 @@ import { DeliveryFailed, DeliveryLimited, DeliveryNotKept, TriggerNotFound } fro
 import { identified, pathsRead, tenantOf } from './plan.js';
 import type { TriggerHost } from './ports.js';
 import { type RawBody, readStoredBody, receiptsOfMessage, type StoredBody, storedBodyOf } from './queue-message.js';
+import { isKept } from './release-0.7/trimmed.js';
 import { refuseDelivery } from './reply.js';
 import { hasEvents, labelsOfDelivery, maxBodyBytes } from './rules.js';
 import type { StoredTrigger } from './store.js';
 import { idOfKey, submitOnce } from './submit.js';
-import { isKept, trim } from './trim.js';
 
 /** A delivery waits about ten minutes for its recipient or a server, and weeks for the rate limit. */
 const RETRY = { max_attempts: 25, max_rate_limited: 10_000 } as const satisfies RetryPolicy;
@@ -105,8 +105,7 @@ export async function storeDelivery(
     ...ownedBy(incoming.tenant),
   };
   const content = await contentOf(instance, incoming, about);
-  // The sender of a failed delivery gets an error anyway, and a corrected trigger may read less.
-  if (outcome !== 'failed' && lostPath(spec, content) !== undefined) throw DeliveryNotKept(blocked.reason);
+  if (content === undefined) throw DeliveryNotKept(blocked.reason.replace(/\.$/, ''));
   const task = {
     capability: DELIVERY_CAPABILITY,
     parameters: { ...about, ...content } as unknown as Json,
@@ -128,25 +127,17 @@ export async function storeDelivery(
   return log({ outcome, reason, task: stored.id });
 }
 
-type Content = StoredBody & Pick<StoredDelivery, 'partial'>;
-
-/** The event in a form that a task can hold. */
-async function contentOf({ values }: TriggerHost, given: Undelivered, about: object): Promise<Content> {
+/** The whole event in a form that a task can hold, or undefined if it is too large. */
+async function contentOf({ values }: TriggerHost, given: Undelivered, about: object): Promise<StoredBody | undefined> {
   const { event, body } = given;
   const bytes = (await values.maxBytes()) - Buffer.byteLength(JSON.stringify(about)) - ENVELOPE_BYTES;
   if (body !== undefined) return storedBodyOf(body, event, bytes);
   // A task's input has a lower limit of nesting than a body.
   const text = given.text ?? (jsonLoss({ event }) === undefined ? undefined : JSON.stringify(event));
-  const { event: kept, partial } = trim(text ?? event, bytes);
-  if (partial.length === 0) return text === undefined ? { event } : { text };
+  if (Buffer.byteLength(JSON.stringify(text ?? event)) <= bytes) return text === undefined ? { event } : { text };
   const packed = { bytes: gzipSync(text ?? JSON.stringify(event)).toString('base64'), encoding: 'gzip' };
-  if (JSON.stringify(packed).length <= bytes) return packed;
-  return { event: kept, partial: partial.map((path) => [...path]) };
+  return JSON.stringify(packed).length <= bytes ? packed : undefined;
 }
-
-/** A path that the trigger reads, and that was too large to store. */
-const lostPath = (spec: EventTrigger, { event, partial = [] }: Content) =>
-  pathsRead(spec).find((path) => !isKept({ event, partial }, path));
 
 /** Runs stored deliveries one at a time, since each may be large. */
 export function deliveryWorker(instance: TriggerHost, settling: SettleDeps): Service {
@@ -211,7 +202,7 @@ async function run(instance: TriggerHost, { grant, message, traceparent }: Claim
 function eventOf(spec: EventTrigger, stored: StoredDelivery, { tenant }: TaskMessage, maxBytes: number): ReadJson {
   const read = readStored(spec, stored, maxBytes);
   if ('problem' in read) return { problem: `${UNREADABLE}: ${read.problem}` };
-  const lost = lostPath(spec, stored);
+  const lost = pathsRead(spec).find((path) => !isKept(stored, path));
   if (lost !== undefined)
     return {
       problem: `${['event', ...lost].join('.')} was too large to store; read smaller fields, or add a blob store and deliver it again`,

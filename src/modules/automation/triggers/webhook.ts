@@ -2,7 +2,7 @@
 
 import { UnreadableRequest } from '../../../base/errors/http-errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
-import { propertyOf } from '../../../base/errors/record.js';
+import { errorMessage, propertyOf } from '../../../base/errors/record.js';
 import { decompress } from '../../../base/json/body.js';
 import { secretFromEnv } from '../../../base/process/secrets.js';
 import { isStoreFull } from '../../../base/redis/memory.js';
@@ -60,13 +60,16 @@ export async function receiveWebhook(
   };
   const tried = await tryDelivery(instance, trigger, incoming);
   if (!('obstacle' in tried)) return { ...tried, challenge: challengeOf(when, arrival) };
-  // Stored for later, the delivery would take the memory that the cap protects.
-  if (tried.obstacle === 'outage' && propertyOf(tried.error, 'code') === 'BACKLOG_FULL') {
+  const refuse = async (error: unknown): Promise<never> => {
     const about = { ...arrival, tenant: tenantOf(trigger.spec, arrival) };
-    await instance.ports.triggers.record(name, entryOf(instance, about, { outcome: 'refused', reason: tried.reason }));
-    throw tried.error;
-  }
+    const reason = errorMessage(error);
+    await instance.ports.triggers.record(name, entryOf(instance, about, { outcome: 'refused', reason }));
+    throw error;
+  };
+  // Stored for later, the delivery would take the memory that the cap protects.
+  if (tried.obstacle === 'outage' && propertyOf(tried.error, 'code') === 'BACKLOG_FULL') return refuse(tried.error);
   const stored = await storeDelivery(instance, trigger, incoming, tried).catch((error) => {
+    if (propertyOf(error, 'code') === 'PAYLOAD_TOO_LARGE') return refuse(error);
     if (tried.obstacle !== 'rate' || !isStoreFull(error)) throw error;
     const seconds = Math.ceil(tried.retryInMs / 1000);
     throw HookLimited(tried.reason, seconds, { details: { retry_after_seconds: seconds } });

@@ -1,10 +1,9 @@
-// Filters of triggers, and the trimming of large events.
+// Filters of triggers, and the fields of trimmed events.
 import * as fc from 'fast-check';
-import { valueAt } from '../../../../src/modules/automation/patterns/template.js';
 import { filterProblem } from '../../../../src/modules/automation/triggers/check-filter.js';
 import type { EventTrigger } from '../../../../src/modules/automation/triggers/contract.js';
-import { mismatch, type Path } from '../../../../src/modules/automation/triggers/filter.js';
-import { isKept, trim } from '../../../../src/modules/automation/triggers/trim.js';
+import { mismatch } from '../../../../src/modules/automation/triggers/filter.js';
+import { isKept } from '../../../../src/modules/automation/triggers/release-0.7/trimmed.js';
 import { GITHUB } from './deliveries.js';
 
 type Match = EventTrigger['when']['match'];
@@ -64,27 +63,8 @@ it('reads * like a regular expression', async () => {
   );
 });
 
-function pathsIn(value: unknown): Path[] {
-  if (typeof value !== 'object' || value === null) return [[]];
-  const inner = Object.entries(value).flatMap(([name, one]) => pathsIn(one).map((path) => [name, ...path]));
-  return [[], ['length'], ...inner];
-}
-
-it('trims an event to its limit, and never passes off a changed value as kept', async () => {
-  await fc.assert(
-    fc.property(fc.jsonValue({ depthSize: 'medium' }), fc.integer({ min: 10, max: 200 }), (value, bytes) => {
-      const trimmed = trim(value, bytes);
-      expect(Buffer.byteLength(JSON.stringify([trimmed.event, ...trimmed.partial]))).toBeLessThanOrEqual(bytes + 2);
-      for (const path of pathsIn(value))
-        if (isKept(trimmed, path)) expect(valueAt(trimmed.event, path)).toEqual(valueAt(value, path));
-    }),
-    { numRuns: 500 },
-  );
-});
-
-it('keeps the small fields of a large event', () => {
-  const commit = { added: Array(1000).fill('file'), id: 'a1' };
-  const trimmed = trim({ commits: [commit], head_commit: commit, after: 'a1' }, 500);
-  const paths = ['after', 'head_commit.id', 'commits.0.id', 'commits.0.added', 'commits.added'];
-  expect(paths.map((path) => isKept(trimmed, path.split('.')))).toEqual([true, true, true, false, false]);
+it('knows which fields a delivery that release 0.7.0 has trimmed still has', () => {
+  const trimmed = { event: { after: 'a1', commits: [{ id: 'a1' }] }, partial: [[], ['commits'], ['commits', '0']] };
+  const paths = ['after', 'commits.0.id', 'commits.0.added', 'commits.length', 'commits', 'before'];
+  expect(paths.filter((path) => isKept(trimmed, path.split('.')))).toEqual(['after', 'commits.0.id']);
 });

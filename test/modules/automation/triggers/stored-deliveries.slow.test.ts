@@ -188,32 +188,43 @@ it('keeps a large delivery whole for a replay', async () => {
   await world.close();
 });
 
-describe('without a blob store, a large delivery that waits for the rate limit', () => {
+describe('without a blob store, a large delivery', () => {
   const noise = randomBytes(1_100_000).toString('base64');
-  async function postSecond(event: object, field: string) {
-    const { world, client, set, post, inputs } = await open();
-    jest.spyOn(client.instance.values, 'maxBytes').mockResolvedValue(client.instance.config.MUSTER_MAX_PAYLOAD);
-    await set({ task: { capability: 'work', parameters: `\${event.${field}}` }, most_per_minute: 1 });
-    try {
-      await post({ files: ['first'], name: 'first' });
-      await post(event);
-      await world.advance(2 * MINUTE_MS);
-      return await inputs();
-    } finally {
-      await world.close();
-    }
-  }
+  let fleet: Awaited<ReturnType<typeof open>>;
+  beforeEach(async () => {
+    fleet = await open();
+    const { values, config } = fleet.client.instance;
+    jest.spyOn(values, 'maxBytes').mockResolvedValue(config.MUSTER_MAX_PAYLOAD);
+    await fleet.set({ task: { capability: 'work', parameters: '${event.name}' }, most_per_minute: 1 });
+  });
+  afterEach(() => fleet.world.close());
 
-  it('is kept whole', async () => {
-    expect(await postSecond({ files: Array(120_000).fill('src/index.ts') }, 'files.length')).toContain(120_000);
+  it('starts its work if it need not wait', async () => {
+    await fleet.post({ noise, name: 'large' });
+    expect(await fleet.inputs()).toEqual(['large']);
   });
 
-  it('is kept without a field that cannot be compressed, and that the trigger does not read', async () => {
-    expect(await postSecond({ noise, name: 'second' }, 'name')).toContain('second');
+  it.each([
+    ['can be compressed', Array(120_000).fill('src/index.ts')],
+    ['just fits', [noise.slice(0, 1_000_000)]],
+  ])('waits with all its fields if it %s', async (_, files) => {
+    await fleet.post({ name: 'first' });
+    await fleet.post({ files, name: 'large' });
+    await fleet.set({ task: { capability: 'work', parameters: '${event.files.length}' }, most_per_minute: 1 });
+    await fleet.world.advance(2 * MINUTE_MS);
+    expect(await fleet.inputs()).toContain(files.length);
   });
 
-  it('is refused if the trigger reads that field', async () => {
-    await expect(postSecond({ files: [noise] }, 'files.length')).rejects.toMatchObject({ code: 'PAYLOAD_TOO_LARGE' });
+  it('is refused if it cannot wait whole, and runs when it is delivered again', async () => {
+    const post = () => fleet.post({ noise, name: 'large' }, 'large');
+    await fleet.post({ name: 'first' });
+    await expect(post()).rejects.toMatchObject({ status: 413, message: expect.stringContaining('add a blob store') });
+    expect(await fleet.client.instance.ports.triggers.deliveries('hook')).toContainEqual(
+      expect.objectContaining({ id: 'large', outcome: 'refused' }),
+    );
+    await fleet.world.advance(2 * MINUTE_MS);
+    await post();
+    expect((await fleet.inputs()).sort()).toEqual(['first', 'large']);
   });
 });
 
