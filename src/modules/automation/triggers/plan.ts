@@ -136,11 +136,10 @@ function noValue(field: string, template: string, scope: Scope, next = ''): Erro
   return InvalidInput('The task', `${field}: ${why}`);
 }
 
-/** A null on the way is the sender's statement that there is no value. The names of properties are checked earlier. */
+/** The names of a message's properties are checked when the trigger is set, so they cannot be misspelled. */
 function isAbsent(path: Path, scope: Scope): boolean {
   if (path[0] === 'delivery' && path[1] !== 'headers' && path[1] !== 'cloudevent') return false;
-  const end = path.findIndex((_, i) => (valueAt(scope, path.slice(0, i + 1)) ?? null) === null);
-  return end >= 0 && valueAt(scope, path.slice(0, end + 1)) === undefined;
+  return valueAt(scope, path) === undefined;
 }
 
 /** Throws INVALID_INPUT if a template reads a field that the delivery lacks, since the path may be misspelled. */

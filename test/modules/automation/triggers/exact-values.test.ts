@@ -38,6 +38,8 @@ describe('a template', () => {
     ['Paid ${event.total} USD', 'write ${event.total ?? null}'],
     ['${event.total ?? event.sum}', 'no value'],
     ['${event.amount.cents}', 'no value'],
+    ['${event.note.text}', 'write ${event.note.text ?? null}'],
+    ['Note: ${event.note.text}', 'no value'],
     ['${event.items.0.sku}', 'no value'],
     ['${delivery.headers.other}', 'no value'],
     ['${delivery.headers.id}', 'above 2^53'],
@@ -49,7 +51,10 @@ describe('a template', () => {
 
   it.each([
     ['${event.note}', null],
-    ['${event.note.text}', null],
+    ['${event.note.text ?? null}', null],
+    ["Note: ${event.note.text ?? 'none'}", 'Note: none'],
+    ['${event.note.text ?? event.amount}', 5],
+    ['${!event.note.text}', true],
     ['${event.total ?? null}', null],
     ["${event.total ?? event.sum ?? 'none'}", 'none'],
     ['${event.total ?? event.amount}', 5],
