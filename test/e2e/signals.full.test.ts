@@ -50,7 +50,7 @@ async function run(
   return {
     ended: code ?? signal,
     out: said.out.trim().split('\n'),
-    err: said.err.split('\n').filter((line) => line.includes('SIG')),
+    err: said.err.split('\n').filter((line) => /SIG|^\w*Error\b/.test(line)),
   };
 }
 
@@ -67,6 +67,17 @@ it('finishes running tasks, logs one line, and exits with the status of the sign
   const [term, interrupt] = await Promise.all([run(busy(0), ['SIGTERM']), run(busy(0), ['SIGINT'])]);
   expect(term).toEqual({ ended: 143, out: ['ready', 'done'], err: [expect.stringMatching(/^SIGTERM: .* 1 task may/)] });
   expect(interrupt).toMatchObject({ ended: 130, out: ['ready', 'done'] });
+});
+
+it('prints no error for a call that the program still awaits, but does for its own errors', async () => {
+  const waiting = (end: string) => `${busy(0)}
+    try { await client.result(await client.submit('unoffered')); } finally { ${end} }`;
+  const [quiet, broken] = await Promise.all([
+    run(waiting("console.log('cleaned up')"), ['SIGINT']),
+    run(waiting("throw new Error('own')"), ['SIGINT']),
+  ]);
+  expect(quiet).toEqual({ ended: 130, out: ['ready', 'done', 'cleaned up'], err: [expect.stringMatching(/^SIGINT/)] });
+  expect(broken).toMatchObject({ ended: 1, err: [expect.anything(), 'Error: own'] });
 });
 
 it('exits immediately on a second signal, and promptly when the drain time is up', async () => {

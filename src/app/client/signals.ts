@@ -1,6 +1,7 @@
 // Graceful shutdown on SIGTERM or Ctrl-C: agents finish or hand back their tasks, then managers and clients close, then
 // the process exits. There is one signal listener, installed only while an agent, manager or subscription is running.
 import { isMainThread } from 'node:worker_threads';
+import { propertyOf } from '../../base/errors/record.js';
 import type { Config } from '../../base/process/config.js';
 import { type EndSignal, exitCodeOf, onSignals, SAME_SIGNAL_MS } from '../../base/process/signals.js';
 import { statusLine } from '../../base/telemetry/status-line.js';
@@ -60,7 +61,8 @@ async function end(name: EndSignal): Promise<void> {
   // Such a program closes its clients itself. A library that only observes signals ends it if no other listener is left.
   if (!endsProcess && ![...hooks].some(({ kind }) => kind === 'agent' || kind === 'manager')) return unlisten();
   isShuttingDown = true;
-  if (!endsProcess) setTimeout(unlisten, SAME_SIGNAL_MS).unref();
+  if (endsProcess) process.on('uncaughtExceptionMonitor', ignoreClosed);
+  else setTimeout(unlisten, SAME_SIGNAL_MS).unref();
   process.stderr.write(statusLine(shutdownMessage(name, endsProcess)));
   // Agents first, since their handlers may still submit through clients while they finish.
   await Promise.all([stopAll('agent'), endsProcess && stopAll('listeners')]);
@@ -70,6 +72,14 @@ async function end(name: EndSignal): Promise<void> {
   if (!endsProcess) return;
   process.exitCode ??= exitCodeOf(name);
   setTimeout(() => process.exit(), EXIT_DELAY_MS).unref();
+}
+
+/**
+ * The shutdown rejects the calls that the program still awaits, which is no crash. Node calls a monitor before it looks
+ * for a handler, so every other error still ends the process as usual.
+ */
+function ignoreClosed(error: unknown): void {
+  if (propertyOf(error, 'code') === 'CLOSED') process.once('uncaughtException', () => undefined);
 }
 
 const stopAll = (kind: ShutdownHook['kind']): Promise<unknown> =>
