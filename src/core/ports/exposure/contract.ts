@@ -39,6 +39,9 @@ export type Exposure =
 export const GUEST_PREFIX = 'guest:';
 /** Whether the name has a form that Muster gives to an outside caller: its kind and id, or a digest of those. */
 export const isGuestKey = (name: string): boolean => /^guest:((key|token|local):[\w.-]{1,48}|\w{16,22})$/.test(name);
+/** Whether work with this mark stems from an outside caller. */
+export const isGuestMark = (mark: { readonly source: string } | undefined): boolean =>
+  PROTOCOLS.some((protocol) => mark?.source.startsWith(`${protocol}:`));
 
 /** The labels of a task that an outside caller started: the caller's name, and the protocol. */
 export const CALLER_LABEL = 'muster.caller';

@@ -1,5 +1,6 @@
 // Work gets its tenant only from an argument or a bound client, and a tenant does not run without its budget.
-import { capability, type ListenerContext, type TopicEvent, workflow } from 'muster';
+import { type Context, capability, type ListenerContext, type TopicEvent, workflow } from 'muster';
+import { Guest } from '../../../../src/modules/tenancy/exposure/guest.js';
 import { delay, offer, outcome, result, start, useManualWorld, world } from '../../../core/worker/manual-workflows.js';
 
 useManualWorld();
@@ -81,11 +82,31 @@ describe('a tenant that was never created', () => {
     expect(await outcome(id)).toMatchObject({ status: 'completed' });
   });
 
-  it('is refused although its name begins like that of an outside caller', async () => {
+  it.each(['guest:acme', 'guest:key:a1b2'])('is refused although %s resembles an outside caller', async (tenant) => {
     await offer(invoice);
     await capped();
-    const statusOf = async (tenant: string) => (await outcome(await start('invoice', 'x', { tenant }))).status;
-    expect([await statusOf('guest:acme'), await statusOf('guest:key:a1b2')]).toEqual(['dead', 'completed']);
+    expect(await outcome(await start('invoice', 'x', { tenant }))).toMatchObject({ status: 'dead' });
+  });
+
+  it.each<[string, (context: Context) => Promise<unknown>]>([
+    ['a subtask', (context) => context.subtask('bill', 'invoice', 'x')],
+    ['a listener', ({ client }) => client.publish('listened', 'x')],
+    ['a trigger', ({ client }) => client.publish('triggered', 'x')],
+  ])('runs if it is an outside caller, and so does the work of %s', async (_, act) => {
+    const { client } = world;
+    const tenants: unknown[] = [];
+    await offer(
+      capability('order', { expose: ['mcp'] }).handle(async (_, context) => void (await act(context))),
+      capability('invoice', { untrusted: 'allow' }).handle((_, { tenant }) => void tenants.push(tenant)),
+    );
+    await capped();
+    await world.until(client.subscribe('listened', async (_, own) => void (await own.client.submit('invoice'))));
+    await world.until(client.triggers.set({ name: 't', when: { topic: 'triggered' }, task: { capability: 'invoice' } }));
+    const principal = { kind: 'key', id: 'a1b2', roles: ['guest'] } as const;
+    const traceparent = `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01`;
+    await world.until(new Guest(client.instance, 'mcp', { principal, traceparent }).submit('order', {}));
+    await world.advance(5000);
+    expect(tenants).toEqual(['guest:key:a1b2']);
   });
 
   it('can be created beside one that differs only in case, if it has work', async () => {

@@ -5,6 +5,7 @@ import type { AttemptEnd } from '../../../queue/attempt/rules/verdict.js';
 import { failedWith } from '../../../queue/attempt/settle.js';
 import { type Lineage, pathOf } from '../../../queue/task/lineage.js';
 import { hasUndoKey, undoneBy } from '../../../queue/task/rules/of-workflow.js';
+import { isGuestMark } from '../../../ports/exposure/contract.js';
 import { handoffKeyOf } from '../../../queue/task/rules/reserved-keys.js';
 import { isFinal } from '../../../tasks/contract.js';
 import { isSpent, spentError, suspends } from '../rules.js';
@@ -30,7 +31,7 @@ export async function admitUnderBudget(
         state: budget.refused === undefined ? 'raised' : 'refused',
       });
     if (budget?.tenant?.isCreated === false) {
-      const refusal = await refusalOfUncreated(instance.ports, budget.tenant.name);
+      const refusal = await refusalOfUncreated(instance.ports, budget.tenant.name, isGuestMark(lineage.untrusted));
       if (refusal !== undefined && !(await isUnderWay(instance, attempt, lineage))) {
         instance.emitter.emit('tenant.unknown', { tenant: budget.tenant.name, alike: refusal.alike, task: id });
         return { end: failedWith(refusal.error, { retryable: false }) };

@@ -13,6 +13,8 @@ export interface ServedRequest extends Sponsor {
   readonly action: string;
   /** When its caller stops waiting, in Unix ms. */
   readonly deadline: number;
+  /** false: it does not stem from an outside caller. Unset for an HTTP agent, which states the tenant itself. */
+  readonly isOfGuest?: boolean;
 }
 
 export interface RequestAccount {
@@ -24,9 +26,9 @@ export interface RequestAccount {
 
 /** The task for which the request was sent pays. Other requests share one root per day, tenant and action. */
 export async function accountOfRequest({ ports }: CoreInstance, request: ServedRequest): Promise<RequestAccount> {
-  const { payer, tenant, action, deadline } = request;
+  const { payer, tenant, action, deadline, isOfGuest = true } = request;
   const task = payer === undefined ? undefined : await ports.tasks.find(payer);
-  if (tenant !== undefined && task?.tenant !== tenant) await requireCreated(ports, tenant);
+  if (tenant !== undefined && task?.tenant !== tenant) await requireCreated(ports, tenant, isOfGuest);
   const shared = `requests-${hash('sha256', JSON.stringify([dayOf(deadline), tenant, action]), 'hex').slice(0, 24)}`;
   const spender =
     task !== undefined && task.tenant === tenant

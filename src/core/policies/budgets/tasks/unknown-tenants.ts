@@ -23,10 +23,14 @@ export async function misspelling({ tenants }: Stores, tenant: string): Promise<
   return { error: InvalidInput(`The tenant '${tenant}'`, why), alike: created[0] };
 }
 
-/** For a tenant that is known not to be created. */
-export async function refusalOfUncreated({ tenants }: Stores, tenant: string): Promise<Refusal | undefined> {
+/** For a tenant that is known not to be created. `isOfGuest`: the work stems from an outside caller. */
+export async function refusalOfUncreated(
+  { tenants }: Stores,
+  tenant: string,
+  isOfGuest: boolean,
+): Promise<Refusal | undefined> {
   // Muster gives an outside caller such a tenant, and the budget of the exposed capability applies.
-  if (isGuestKey(tenant)) return undefined;
+  if (isOfGuest && isGuestKey(tenant)) return undefined;
   const misspelled = await misspelling({ tenants }, tenant);
   if (misspelled !== undefined) return misspelled;
   const all = await tenants.list();
@@ -37,8 +41,8 @@ export async function refusalOfUncreated({ tenants }: Stores, tenant: string): P
 }
 
 /** Rejects with INVALID_INPUT if the work of this tenant would be refused. */
-export async function requireCreated(stores: Stores, tenant: string): Promise<void> {
+export async function requireCreated(stores: Stores, tenant: string, isOfGuest = false): Promise<void> {
   if ((await stores.tenants.find(tenant)) !== undefined) return;
-  const refusal = await refusalOfUncreated(stores, tenant);
+  const refusal = await refusalOfUncreated(stores, tenant, isOfGuest);
   if (refusal !== undefined) throw refusal.error;
 }
