@@ -52,13 +52,9 @@ export function prepareScheduled(
 ): NewTask {
   const later = notBefore === undefined ? {} : { not_before: isoTime(notBefore) };
   const schedule = { name: spec.name, at: isoTime(moment) };
-  return prepareTask(id, { ...spec.task, ...later, schedule }, traceparent, limits, POLICIES);
-}
-
-/** With an order key, an occurrence waits for the handler and the compensation of the one that it has cancelled. */
-export function withOrderOfOverlap(spec: ScheduleSpec): ScheduleSpec {
-  if (spec.overlap !== 'cancel_previous' || spec.task.order_key !== undefined) return spec;
-  return { ...spec, task: { ...spec.task, order_key: `schedule:${spec.name}` } };
+  // The next occurrence waits for the cancelled handlers of this tree.
+  const awaited = spec.overlap === 'cancel_previous' && { replaceable: true as const };
+  return prepareTask(id, { ...spec.task, ...later, ...awaited, schedule }, traceparent, limits, POLICIES);
 }
 
 /** The budget that each task of the schedule gets, if any. */

@@ -48,8 +48,8 @@ export interface ScheduleStep {
   readonly kind: 'due' | 'queued' | 'by_hand';
   /** The next or held occurrence on which this step is based. If another manager has changed it, the step is stale. */
   readonly decidedOn?: number;
-  /** The overlap rule of the schedule at this revision. */
-  readonly overlap: NonNullable<ScheduleSpec['overlap']>;
+  /** The overlap rule of the schedule at this revision. await_previous: cancel_previous has cancelled `busy`. */
+  readonly overlap: NonNullable<ScheduleSpec['overlap']> | 'await_previous';
   /** An earlier task whose tree the caller found unfinished. The store itself checks only the roots. */
   readonly busy?: string | undefined;
   /** The occurrence to submit a task for. */

@@ -10,7 +10,8 @@
 --   moment: the occurrence of the task. Without a task: the occurrences to hold, separated by spaces
 --   next_at: the following occurrence
 --   skipped: number of skipped occurrences
---   overlap: the policy if an earlier tree is unfinished: "skip" | "allow" | "cancel_previous" | "queue"
+--   overlap: the policy if an earlier tree is unfinished: "skip" | "allow" | "cancel_previous" | "queue" |
+--     "await_previous": `busy` is cancelled and still stopping, so the occurrence replaces the held ones
 --   busy: an earlier task whose tree the caller found unfinished. The script itself checks only the roots
 -- ARGV[13]: the JSON of the task's budget terms | ''; optional
 -- ARGV[14]: its watermark, as watermark.lua reads it; optional
@@ -76,7 +77,7 @@ if kind == 'due' and held[1] then
   if overlap == 'allow' then
     advance(skipped, moment)
     return { 'queued', last_task or '' }
-  elseif overlap ~= 'cancel_previous' then
+  elseif overlap ~= 'cancel_previous' and overlap ~= 'await_previous' then
     advance(skipped + 1)
     return { 'skipped', last_task or '' }
   end
@@ -93,7 +94,7 @@ if is_exclusive then
     schedule_check(name, now + RECHECK_MS)
     return { 'waits', by }
   end
-  if by and overlap == 'queue' then
+  if by and (overlap == 'queue' or overlap == 'await_previous') then
     advance(skipped, moment)
     return { 'queued', by }
   end

@@ -12,7 +12,7 @@ import type { Dispatcher } from '../queue/deliver/dispatcher.js';
 import type { Limits } from '../queue/submit/prepare.js';
 import type { NewTask } from '../queue/submit/store.js';
 import type { TaskBackup } from '../queue/task/backup.js';
-import { prepareScheduled, scheduleDigest, scheduledBudget, withOrderOfOverlap } from './prepare.js';
+import { prepareScheduled, scheduleDigest, scheduledBudget } from './prepare.js';
 import type { FireAnswer, ScheduleStep, ScheduleStore, StoredSchedule } from './redis-store.js';
 import { decideSchedule, holdingStep, MAX_HELD, mustCatchUp, scheduledTaskId, tasksOf } from './rules.js';
 import { ScheduledTrees } from './trees.js';
@@ -105,19 +105,21 @@ class Scheduler {
     const id = scheduledTaskId(spec.name, step.moment);
     const notBefore =
       spec.jitter_ms === undefined ? undefined : step.moment + Math.floor(random() * (spec.jitter_ms + 1));
-    const task = prepareScheduled(withOrderOfOverlap(spec), id, step.moment, notBefore, traceparent, limits);
+    const task = prepareScheduled(spec, id, step.moment, notBefore, traceparent, limits);
     const context = { owner: '', traceparent, root: id, hops: 0 };
     const digest = scheduleDigest(spec.name, step.moment);
     const budget = scheduledBudget(spec);
     // `found` lacks the tasks that this turn has submitted.
     const earlier = step.overlap === 'allow' ? [] : tasksOf((await schedules.find(spec.name)) ?? {});
-    const unfinished = await trees.unfinished(earlier);
+    const unfinished = await trees.unfinished(earlier, step.overlap === 'cancel_previous');
     let answer = await schedules.fire({ ...step, busy: unfinished[0] }, task, context, digest, budget);
     if (answer.outcome === 'overlaps') {
       // If the manager dies here, the occurrence is still due. Another manager cancels the rest, and fires it.
-      for (const root of new Set([answer.by, ...unfinished]))
-        await trees.cancel(root, `Schedule '${spec.name}' came round again.`);
-      answer = await schedules.fire(step, task, context, digest, budget);
+      const cancelled = [...new Set([answer.by, ...unfinished])];
+      for (const root of cancelled) await trees.cancel(root, `Schedule '${spec.name}' came round again.`);
+      const [stopping] = await trees.unfinished(cancelled, true);
+      const after = { ...step, busy: stopping, ...(stopping !== undefined && { overlap: 'await_previous' as const }) };
+      answer = await schedules.fire(after, task, context, digest, budget);
     }
     if (answer.outcome === 'fired') announceFired(this.#deps, spec.name, task, step.moment, answer);
     // No caller waits for this, and an outage of PostgreSQL must not delay other schedules.

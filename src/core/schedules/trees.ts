@@ -35,18 +35,20 @@ export class ScheduledTrees {
     this.#deps = deps;
   }
 
-  /** Those of `roots` whose trees are unfinished. */
-  async unfinished(roots: readonly string[]): Promise<string[]> {
-    const answers = await Promise.all(roots.map((root) => this.#isUnfinished(root)));
+  /** Those of `roots` whose trees are unfinished. `withHandlers`: also while a cancelled handler has not returned. */
+  async unfinished(roots: readonly string[], withHandlers: boolean): Promise<string[]> {
+    const answers = await Promise.all(roots.map((root) => this.#isUnfinished(root, withHandlers)));
     return roots.filter((_, i) => answers[i]);
   }
 
-  async #isUnfinished(root: string): Promise<boolean> {
+  async #isUnfinished(root: string, withHandlers: boolean): Promise<boolean> {
     const { tasks, stores } = this.#deps;
     if (stores.partitions === undefined && (await isArchived(stores, root))) return false;
     const [top] = await tasks.findTreeTasks([root]);
     if (top === undefined || top.status === 'completed') return false;
     if (!isFinal(top.status)) return true;
+    // This comes first, because a handler may register compensation until it returns.
+    if (withHandlers && (await this.#isStopping(top))) return true;
     // Reading a tree is not atomic: a task may add a child and fail during it. So read until no member is new.
     for (let known = 0; ;) {
       const members = await membersOf(tasks, root);
@@ -54,6 +56,15 @@ export class ScheduledTrees {
       if (members.length <= known) return false;
       known = members.length;
     }
+  }
+
+  async #isStopping(top: TreeTask): Promise<boolean> {
+    const { tasks } = this.#deps;
+    const mayRun = (task: TreeTask): boolean =>
+      task.attempt > 0 && task.status !== 'completed' && isAttached(top.id, task);
+    const below = (await membersOf(tasks, top.id)).filter(({ id }) => id !== top.id);
+    const answers = await Promise.all([top, ...below].filter(mayRun).map(({ id }) => tasks.isStopping(id)));
+    return answers.includes(true);
   }
 
   /** Cancels a task with `note`, and its descendants. */

@@ -41,6 +41,29 @@ it("undoes the occurrence that a schedule's cancel_previous has cancelled before
   expect(effects.slice(0, 3)).toEqual(['book 1', 'undo 1', 'book 1']);
 });
 
+describe.each(['an occurrence', 'a task that was started by hand'])('cancel_previous cancels %s, and', (first) => {
+  it.each(['its handler', 'the handler of its subtask'])('waits for %s to return', async (whose) => {
+    const write = async (): Promise<void> => {
+      effects.push('begin');
+      await delay(45_000);
+      effects.push('end');
+    };
+    await offer(
+      capability('write').handle(write),
+      capability('sync').handle((_, context) => (whose === 'its handler' ? write() : context.subtask('w', 'write'))),
+    );
+    const { schedules } = world.client;
+    const task = { capability: 'sync' };
+    await world.until(schedules.add({ name: 'sync', every_ms: 20_000, overlap: 'cancel_previous', task }));
+    if (first === 'an occurrence') await world.advance(20_000);
+    else await world.until(schedules.run('sync'));
+    await world.advance(50_000);
+    expect(effects).toEqual(['begin', 'end', 'begin']);
+    // Of the two occurrences that have become due meanwhile, only the newer runs.
+    expect(await schedules.get('sync')).toMatchObject({ fired: 2, skipped: 1 });
+  });
+});
+
 it.each([
   ['misses its deadline while it sleeps', 0, () => ({ deadlineAt: new Date(world.clock.now() + 10_000) })],
   ['misses its deadline in a step', 20_000, () => ({ deadlineAt: new Date(world.clock.now() + 10_000) })],
