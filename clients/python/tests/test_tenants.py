@@ -20,7 +20,7 @@ from pydantic_ai.messages import ModelRequest
 from pydantic_ai.models.test import TestModel as Scripted
 
 from muster import Agent, AsyncClient, Client, Context, MusterError, Retry, TaskFailed
-from muster.langgraph import MeteredEmbeddings, graph_capability, task_context
+from muster.langgraph import MeteredEmbeddings, MusterSaver, graph_capability, task_context
 from muster.pydantic_ai import MusterDurability
 from muster.testing import World
 
@@ -83,7 +83,7 @@ async def call(way: str, context: Context) -> None:
 @agent.capability
 async def plan(context: Context) -> Any:
     await context.client.schedules.set("daily", "hop", {"path": [context.tenant]}, every=86_400)
-    return (await outer.schedules.get("daily")).input["path"][0]
+    return (await context.client.schedules.get("daily")).input["path"][0]
 
 
 @pytest.fixture
@@ -251,6 +251,27 @@ def test_a_model_call_that_nobody_would_pay_is_refused(client: Client, place: st
     with loose:
         client.submit("leave", tenant="acme")
         assert client.result(client.submit("report"), timeout=20) == ["NOT_SUPPORTED"] * len(calls)
+
+
+def test_names_of_a_tenant_are_read_only_for_a_certain_tenant(client: Client) -> None:
+    reader = Agent("reader")
+    thread: Any = {"configurable": {"thread_id": "cart"}}
+
+    @reader.capability
+    async def read(context: Context) -> Any:
+        calls = [
+            outer.schedules.list(),
+            MusterSaver().aget_tuple(thread),
+            context.client.schedules.list(),
+            MusterSaver(tenant=context.tenant).aget_tuple(thread),
+            outer.task(context.id),
+        ]
+        ends = await asyncio.gather(*calls, return_exceptions=True)
+        return [getattr(end, "code", repr(end)) if isinstance(end, Exception) else "read" for end in ends]
+
+    with reader:
+        assert client.result(client.submit("read", tenant="acme")) == ["NOT_SUPPORTED"] * 2 + ["read"] * 3
+        assert client.result(client.submit("read")) == ["read"] * 5
 
 
 def test_the_task_of_a_request_draws_on_the_budget_of_its_sender(client: Client) -> None:

@@ -23,7 +23,6 @@ export async function publishEvent(scope: Scope, topic: string | Topic, data: un
   if (typeof options === 'object') checkOptions('publish', options, { transaction: true, tenant: true });
   if (typeof topic === 'object') checkData(topic, data);
   const stated = validate(limitKey.optional(), options?.tenant, 'The tenant');
-  if (stated === undefined) scope.caller.requireOwnClient();
   const untrusted = scope.caller.mark;
   const tenant = scope.origin === undefined ? (stated ?? scope.caller.tenant) : (scope.caller.tenant ?? stated);
   if (stated !== undefined && stated !== tenant)

@@ -101,9 +101,8 @@ function requestOptions(
   traceparent = options.traceparent ?? scope.origin?.traceparent,
 ): SentOptions {
   const { hops = 0, asked = 0, source, parent } = scope.origin ?? {};
-  scope.caller.requireOwnClient();
-  scope.caller.requireTreeBudget();
   const { mark: untrusted, tenant, payer = parent } = scope.caller;
+  scope.caller.requireTreeBudget();
   const { MUSTER_MAX_HOPS: maxHops } = scope.instance.config;
   if (asked > maxHops)
     throw InvalidInput(

@@ -20,6 +20,10 @@ interface Stated extends Owned {
 /** undefined: the client that this context belongs to. */
 type ClientFor<Client> = (origin: Omit<Origin, 'traceparent'> | undefined) => Client;
 
+/** What a feature needs to resolve the names that each tenant has for itself. */
+export type Namer = Pick<CallerContext, 'tenant' | 'namerFor'>;
+export const OPERATOR: Namer = { tenant: undefined, namerFor: () => ({}) };
+
 /** Bounds the memory of a loop that a handler has left running. */
 const MAX_STARTED = 100_000;
 
@@ -63,16 +67,18 @@ export class CallerContext<Client = unknown> {
   }
 
   /**
-   * Call before starting work that names no tenant. Throws NOT_SUPPORTED in a tenant's handler or listener, unless this is
-   * its own client: a limiter that they share can run one tenant's code in the asynchronous context of another.
+   * The tenant for which a call creates records and resolves names. The client of a task has that task's, wherever it is used.
+   *
+   * Any other client throws NOT_SUPPORTED in a tenant's handler or listener: a limiter that they share can run one tenant's
+   * code in the asynchronous context of another.
    */
-  requireOwnClient(): void {
-    const work = currentWork();
-    if (this.#origin !== undefined || work?.tenant === undefined || work.hasReturned) return;
+  get tenant(): string | undefined {
+    const { tenant } = this.apparent;
+    if (this.#origin !== undefined || tenant === undefined) return tenant;
     const [kind, next] =
-      work.context === undefined
+      currentWork()!.context === undefined
         ? ['listener', 'Take the client from its second argument, as in (event, { client }) => client.submit(...)']
-        : ['handler', "Use context.client, or add 'tenant: context.tenant' to the call"];
+        : ['handler', "Use context.client, or add 'tenant: context.tenant' to a call that has the option"];
     throw refusal(
       NotSupported(
         `The tenant of this call is uncertain, because it comes from a tenant's ${kind} and does not use the ${kind}'s client`,
@@ -81,26 +87,26 @@ export class CallerContext<Client = unknown> {
     );
   }
 
-  /** The tenant of a new record that names none. Throws like requireOwnClient(). */
-  get ownerOfNew(): string | undefined {
-    this.requireOwnClient();
-    return this.tenant;
-  }
-
   /**
-   * The tenant of the work that calls. The client of a task has that task's, wherever it is used.
+   * The tenant that the caller seems to have. It may be another's, so use it only to refuse a call, and never to choose a record.
    *
    * Code that outlives its handler may continue that tenant's work, or may serve all tenants, as a lazily started poller
    * does. It never gets the tenant, and this throws NOT_SUPPORTED, so that it does not escape it either.
    */
-  get tenant(): string | undefined {
-    if (this.#isBound) return this.#origin!.tenant;
+  get apparent(): Owned {
+    if (this.#isBound) return { tenant: this.#origin!.tenant };
     const work = currentWork();
-    if (work?.tenant === undefined || !work.hasReturned) return work?.tenant;
+    if (work?.tenant === undefined || !work.hasReturned) return { tenant: work?.tenant };
     throw NotSupported(
       "The tenant of this call is unknown, because it comes from code that a tenant's handler or listener has left running",
       "For that tenant's work, await the call or use context.client. Start code that serves all tenants outside handlers",
     );
+  }
+
+  /** Whose names a call uses that may state a tenant. A caller without a tenant of its own remains an operator. */
+  namerFor(stated: string | undefined): Owned {
+    const isStated = stated !== undefined && this.#origin === undefined && this.apparent.tenant !== undefined;
+    return { tenant: isStated ? stated : this.tenant };
   }
 
   /** The task whose handler calls. */
@@ -122,7 +128,6 @@ export class CallerContext<Client = unknown> {
   /** For new tasks. What their submission states wins over the running work. */
   carriedTo({ parent, tenant, hasBudget }: Stated): Carried {
     const isNamed = (parent ?? tenant) !== undefined;
-    if (!isNamed) this.requireOwnClient();
     const inherited = isNamed ? this.#origin?.tenant : this.tenant;
     if (parent === undefined && !hasBudget) this.requireTreeBudget();
     return { untrusted: this.mark, tenant: inherited, payer: this.payer };

@@ -7,7 +7,7 @@ import { listTenant } from '../../base/paging.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
 import { checkFilter, checkOptions } from '../../base/validation/options.js';
 import { SCHEDULE_ALTERNATIVES } from '../../base/wire/task-alternatives.js';
-import type { CallerContext } from '../context/caller-context.js';
+import { type Namer, OPERATOR } from '../context/caller-context.js';
 import { InputNotMovable } from '../data/values/errors.js';
 import type { CoreInstance } from '../instance.js';
 import type { RecordChange } from '../journal/changes.js';
@@ -15,7 +15,7 @@ import { mayAccess, requireAccess } from '../permissions.js';
 import { POLICIES } from '../policies/index.js';
 import { refusalError } from '../queue/policy.js';
 import { MAX_PER_ORDER_KEY } from '../queue/submit/rules/order.js';
-import { isForeign, requireOwn, storedName } from '../queue/submit/tenant-names.js';
+import { isForeign, type Owned, requireOwn, storedName } from '../queue/submit/tenant-names.js';
 import { OrderKeyFull } from '../queue/task/errors.js';
 import type { Origin } from '../queue/task/origin.js';
 import type { SubmitOptions } from '../tasks/client.js';
@@ -61,17 +61,15 @@ export interface ScheduleOptions extends Omit<ScheduleSpec, 'task'> {
   readonly task: Omit<SubmitOptions, OfOneTask> & Omit<ScheduleSpec['task'], keyof SubmitOptions>;
 }
 
-type Caller = Partial<Pick<CallerContext, 'tenant' | 'ownerOfNew'>>;
-
 /** Recurring tasks, as `client.schedules`. See docs/guides/scheduling.md. */
 export class Schedules {
   readonly #instance: CoreInstance;
   readonly #origin: Origin | undefined;
-  readonly #caller: Caller;
+  readonly #caller: Namer;
   readonly #journal: RecordChange | undefined;
 
   /** Use client.schedules. Idempotency keys are scoped to the caller of `origin`. */
-  constructor(instance: CoreInstance, origin?: Origin, caller: Caller = {}, journal?: RecordChange) {
+  constructor(instance: CoreInstance, origin?: Origin, caller = OPERATOR, journal?: RecordChange) {
     this.#journal = journal;
     this.#caller = caller;
     this.#instance = instance;
@@ -89,11 +87,12 @@ export class Schedules {
     const { schedules } = this.#instance.ports;
     const spec = (given?.task ? { ...given, task: withFields('The schedule', given.task) } : given) as ScheduleSpec;
     checkJson(spec, 'The schedule');
-    const tenant = spec?.task?.tenant ?? this.#caller.ownerOfNew;
+    const namer = this.#caller.namerFor(spec?.task?.tenant);
+    const tenant = spec?.task?.tenant ?? namer.tenant;
     const owned = tenant === undefined ? spec : { ...spec, task: { ...spec.task, tenant } };
     const reword = inTaskOptions(given, { shape: scheduledTask.shape, alternatives: SCHEDULE_ALTERNATIVES });
     const valid = validateSchedule(owned, await schedules.now(), this.#limits, reword);
-    const checked = { ...valid, spec: { ...valid.spec, name: await this.#storedName(valid.spec.name) } };
+    const checked = { ...valid, spec: { ...valid.spec, name: await this.#storedName(valid.spec.name, namer) } };
     const { name, task } = checked.spec;
     const ambiguity = cronAmbiguity(checked.spec.cron ?? '');
     // A program adds its schedules at every start, and a stored one keeps its times.
@@ -229,11 +228,11 @@ export class Schedules {
     }
   }
 
-  async #storedName(name: string): Promise<string> {
+  async #storedName(name: string, namer: Owned = this.#caller): Promise<string> {
     const { ports } = this.#instance;
     const find = async (schedule: string) =>
       (await mayAccess(ports, { schedule })) ? (await ports.schedules.find(schedule))?.spec.task : undefined;
-    const schedule = await storedName('schedule', name, this.#caller, find);
+    const schedule = await storedName('schedule', name, namer, find);
     // The given name first, since it is the one that belongs in the roster.
     for (const each of new Set([name, schedule])) await requireAccess(ports, { schedule: each }, 'The call');
     return schedule;

@@ -106,8 +106,10 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
 
   get #tenant(): string | undefined {
     if (this.#isPerTenant === false) return undefined;
-    const [tenant, own] = [this.#client.callerContext.tenant, this.#ownTenant];
-    if (tenant === undefined || own === undefined || tenant === own) return tenant ?? own;
+    const own = this.#ownTenant;
+    if (own === undefined) return this.#client.callerContext.tenant;
+    const { tenant = own } = this.#client.callerContext.apparent;
+    if (tenant === own) return own;
     throw InvalidInput(`The saver of the tenant '${own}'`, `a task of the tenant '${tenant}' cannot use it`);
   }
 
@@ -122,8 +124,9 @@ export class MusterSaver extends BaseCheckpointSaver<number> {
    * empty thread would lose the state unnoticed, and a shared thread may have the data of several tenants.
    */
   async #checkNotHidden(name: string): Promise<void> {
+    if (this.#isPerTenant !== undefined) return;
     const { tenant } = this.#client.callerContext;
-    if (this.#isPerTenant !== undefined || tenant === undefined) return;
+    if (tenant === undefined) return;
     const own = tenantPrefix(tenant) + name;
     const exists = async (thread: string) => (await this.#store.list(thread, { limit: 1 })).length > 0;
     if (!(await exists(name)) || (await exists(own)) || isForeign(await this.#latest(name), { tenant })) return;

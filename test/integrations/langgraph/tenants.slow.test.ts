@@ -1,4 +1,4 @@
-// Threads that programs name: with `perTenant` each tenant has its own, whichever client the saver was given.
+// Threads that programs name: with `perTenant` each tenant has its own.
 import { Annotation, START, StateGraph } from '@langchain/langgraph';
 import { InMemoryCache } from '@langchain/langgraph-checkpoint';
 import { agent, type Client, capability, connect } from '../../../src/index.js';
@@ -23,12 +23,12 @@ const chat = async (tenant: string | undefined, thread: string, word: string) =>
 
 beforeAll(async () => {
   client = await connect({ memory: true, settings: { MUSTER_PREFIX: 'tenants', MUSTER_LOG_LEVEL: 'silent' } });
-  const saver = new MusterSaver(client, { perTenant: true });
   const offers = [
-    capability('chat').handle((input) => {
+    capability('chat').handle((input, context) => {
       const { thread, word } = input as { thread: string; word: string };
-      return say(saver, thread, word);
+      return say(new MusterSaver(context.client, { perTenant: true }), thread, word);
     }),
+    capability('outer').handle((options) => say(new MusterSaver(client, options as object), 'outer', 'hello')),
     graphCapability('graph', builder.compile()),
     graphCapability('cached', cached()),
     graphCapability('nested', new StateGraph(State).addNode('inner', cached()).addEdge(START, 'inner').compile()),
@@ -55,6 +55,17 @@ it('keeps threads of the same name apart', async () => {
   await ofBits.deleteThread('same');
   expect(await chat('bits', 'same', 'b3')).toEqual(['b3']);
   expect(await chat(undefined, 'same', 'more')).toEqual(['none', 'more']);
+});
+
+it.each([
+  [{}, 'acme', 'dead'],
+  [{ perTenant: true }, 'acme', 'dead'],
+  [{ tenant: 'acme' }, 'acme', 'completed'],
+  [{ perTenant: false }, 'acme', 'completed'],
+  [{}, undefined, 'completed'],
+])('with an outer client and %j, a task of the tenant %s is %s', async (options, tenant, status) => {
+  const { status: found, error } = await client.outcome(await client.submit('outer', options, { tenant }));
+  expect([found, error?.code]).toEqual([status, status === 'dead' ? 'NOT_SUPPORTED' : undefined]);
 });
 
 it("does not open the thread of another tenant's task by its id", async () => {

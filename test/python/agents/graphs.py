@@ -433,13 +433,12 @@ async def silent(given):
 
 offer("silent", silent)
 
-talk = sequence(a=lambda state: {}).compile(checkpointer=MusterSaver())
-
 
 @agent.capability
 def chat(word: str, context: SyncContext, source: str = "") -> list[str]:
     if source:
         context.mark_untrusted(source)
+    talk = sequence(a=lambda state: {}).compile(checkpointer=MusterSaver(tenant=context.tenant))
     return talk.invoke({"log": [word]}, {"configurable": {"thread_id": "same"}})["log"]
 
 

@@ -22,7 +22,9 @@ Send = Callable[[Mapping[str, str]], Awaitable[httpx.Response]]
 
 _MAX_VIA = 8
 _STARTS_WORK = re.compile("/api/v1/(tasks|runs|workflows|conversations|requests(/.*)?)")
-_OPENS_RECORD = re.compile("/api/v1/(topics.*|schedules|collaboration/(threads|votes))")
+_OPENS_RECORD = re.compile("/api/v1/(topics.*|collaboration/(threads|votes))")
+_USES_NAME = re.compile("/api/v1/(schedules|checkpoints)(/.*)?")
+"""Each tenant has its own records under these paths, so reading one needs the tenant too."""
 _TENANT = re.compile("[A-Za-z0-9][A-Za-z0-9_.:-]{0,62}")
 
 
@@ -94,12 +96,12 @@ def _require_own_client(path: str, stated: Mapping[str, Any]) -> None:
     work = current_work.get()
     if work is None or work.began_at_0_2 or "muster-tenant" not in work.headers:
         return
-    if not (_STARTS_WORK.fullmatch(path) or _OPENS_RECORD.fullmatch(path)) or stated.get("parent"):
+    if not any(paths.fullmatch(path) for paths in (_STARTS_WORK, _OPENS_RECORD, _USES_NAME)) or stated.get("parent"):
         return
     kind, advice = (
         ("listener", "give the listener a second parameter, which receives its client")
         if isinstance(work, Delivery)
-        else ("handler", "use context.client, or submit a task with tenant=context.tenant")
+        else ("handler", "use context.client, or pass tenant=context.tenant where it is an option")
     )
     raise MusterError(
         f"The tenant of this call is uncertain, because it comes from a tenant's {kind} and does not use the {kind}'s "
@@ -214,6 +216,8 @@ class MarkedTransport:
         """Like Transport.call()."""
         if method != "GET":
             self.check(path, body if isinstance(body, Mapping) else {})
+        elif self._own is None and _USES_NAME.fullmatch(path):
+            _require_own_client(path, {})
         content = None if body is None else dumps(body, is_exact=True)
         headers = dict(options.pop("headers", None) or {})
         key = headers.get("idempotency-key")

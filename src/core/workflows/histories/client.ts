@@ -152,7 +152,7 @@ export class Workflows {
     return this.#view(
       await this.#write(idOf(id), {
         creates,
-        set: { ...set, ...ownedBy(this.#callerContext.ownerOfNew), ...marked(this.#callerContext.mark) },
+        set: { ...set, ...ownedBy(this.#callerContext.tenant), ...marked(this.#callerContext.mark) },
       }),
     );
   }
@@ -473,7 +473,7 @@ export class Workflows {
     if (this.#callerContext.isReader) await this.getState(id);
   }
 
-  async #requireOwnTask(id: string, caller: Owned = this.#callerContext): Promise<void> {
+  async #requireOwnTask(id: string, caller = this.#callerContext.apparent): Promise<void> {
     if (caller.tenant === undefined) return;
     requireOwn('workflow', id, (await this.#instance.ports.tasks.findTreeTasks([id]))[0], caller);
   }
@@ -481,7 +481,7 @@ export class Workflows {
   async #findOwn(id: string): Promise<StoredWorkflow | undefined> {
     const found = await findWorkflow(this.#instance.ports.workflows, id);
     if (found?.hasTask) await this.#requireOwnTask(id);
-    return requireOwn('workflow', id, found, this.#callerContext);
+    return requireOwn('workflow', id, found, this.#callerContext.apparent);
   }
 
   async #find(id: string): Promise<StoredWorkflow> {

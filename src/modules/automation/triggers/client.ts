@@ -5,7 +5,7 @@ import { InvalidInput } from '../../../base/errors/errors.js';
 import { isLoopback } from '../../../base/net/loopback.js';
 import { sleep } from '../../../base/time/clock.js';
 import { validate } from '../../../base/validation/validate.js';
-import type { CallerContext } from '../../../core/context/caller-context.js';
+import { type Namer, OPERATOR } from '../../../core/context/caller-context.js';
 import { isForeign, type Owned, ownedBy, requireOwn } from '../../../core/queue/submit/tenant-names.js';
 import { backlogDepsOf } from './backlog.js';
 import { checkTrigger } from './check.js';
@@ -47,16 +47,14 @@ function checkQueue(name: string, queue: string, all: readonly StoredTrigger[], 
     );
 }
 
-type Caller = Partial<Pick<CallerContext, 'tenant' | 'ownerOfNew'>>;
-
 /** Rules that start work, as `client.triggers`. See docs/guides/webhooks.md. */
 export class Triggers {
   readonly #instance: TriggerHost;
   readonly #identity: string;
-  readonly #caller: Caller;
+  readonly #caller: Namer;
 
   /** Use client.triggers. */
-  constructor(instance: TriggerHost, identity: string, caller: Caller = {}) {
+  constructor(instance: TriggerHost, identity: string, caller = OPERATOR) {
     this.#caller = caller;
     this.#instance = instance;
     this.#identity = identity;
@@ -73,15 +71,16 @@ export class Triggers {
     // As with callbacks, remote users of the API must not be able to reach private networks through a manager.
     const isLocal = isLoopback(config.MUSTER_API_HOST);
     const given = checkTrigger(spec, config, isLocal);
-    const name = await this.#storedName(given.name);
-    const task = { ...given.task, ...ownedBy(given.task.tenant ?? this.#caller.ownerOfNew) };
+    const namer = this.#caller.namerFor(given.task.tenant);
+    const name = await storedTriggerName(ports.triggers, given.name, namer);
+    const task = { ...given.task, ...ownedBy(given.task.tenant ?? namer.tenant) };
     const checked = { ...given, name, task } as CheckedTrigger;
     for (;;) {
       const all = await ports.triggers.list();
       const before = all.find((one) => one.spec.name === name);
       requireOwn('trigger', name, before && ownerOf(before.spec), ownerOf(checked));
-      if ('queue' in checked.when) checkQueue(name, checked.when.queue, all, this.#caller);
-      if ('reply' in checked && this.#caller.tenant !== undefined)
+      if ('queue' in checked.when) checkQueue(name, checked.when.queue, all, namer);
+      if ('reply' in checked && namer.tenant !== undefined)
         throw InvalidInput('The trigger', "reply: a tenant's work may not use a destination, which others may share");
       if (before === undefined && all.length >= MAX_TRIGGERS)
         throw InvalidInput('The trigger', `the limit of ${MAX_TRIGGERS} triggers is reached; remove one first`);

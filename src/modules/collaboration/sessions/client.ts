@@ -192,9 +192,9 @@ export class Sessions {
   }
 
   #ownerNamed(given: string | undefined): Owned {
-    if (given === undefined) return { tenant: this.#deps.callerContext.ownerOfNew };
+    if (given === undefined) return { tenant: this.#deps.callerContext.tenant };
     const tenant = validate(limitKey, given, 'The tenant');
-    if ((this.#deps.callerContext.tenant ?? tenant) !== tenant)
+    if ((this.#deps.callerContext.apparent.tenant ?? tenant) !== tenant)
       throw InvalidInput('The tenant', "the work of one tenant cannot start a session of another; omit 'tenant'");
     return { tenant };
   }

@@ -144,7 +144,7 @@ export class Threads<Client = unknown> {
     const participants = [...new Set([by, ...spec.with])];
     const { subject, task, ticket, type, metadata } = spec;
     const digest = key === undefined ? undefined : digestOf(spec);
-    const { ownerOfNew: tenant, mark } = this.#deps.callerContext;
+    const { tenant, mark } = this.#deps.callerContext;
     const thread = { id, participants, subject, task, ticket, type, metadata, tenant, digest };
     const outcome = await ports.threads.open({ ...thread, ...marked(mark) });
     if (outcome === 'conflict') throw IdempotencyConflict(key ?? id);
@@ -266,7 +266,7 @@ export class Threads<Client = unknown> {
   async #find(id: string): Promise<StoredThread | undefined> {
     const { threads, retention } = this.#instance.ports;
     const { callerContext } = this.#deps;
-    const stored = requireOwn('thread', id, await threads.find(id), callerContext);
+    const stored = requireOwn('thread', id, await threads.find(id), callerContext.apparent);
     if (stored !== undefined && callerContext.task !== undefined)
       await retention.refer(callerContext.task, [`thread:${id}`]);
     return stored;

@@ -103,7 +103,7 @@ export class Votes<Client = unknown> {
       id,
       question: spec.question,
       session: spec.session,
-      ...ownedBy(this.#deps.callerContext.ownerOfNew),
+      ...ownedBy(this.#deps.callerContext.tenant),
       voters,
       quorum,
       ...terms,
@@ -151,7 +151,7 @@ export class Votes<Client = unknown> {
   }
 
   async #cast(id: string, identity: string, ballot: BallotSpec): Promise<void> {
-    if (this.#deps.callerContext.tenant !== undefined) await this.#found(id);
+    if (this.#deps.callerContext.apparent.tenant !== undefined) await this.#found(id);
     const cast = (acceptsLate: boolean) =>
       this.#instance.ports.votes.cast(id, identity, ballot, this.#deps.callerContext.mark, acceptsLate);
     let answer = await cast(false);
@@ -180,7 +180,7 @@ export class Votes<Client = unknown> {
   async get(vote: VoteRef): Promise<Vote | undefined> {
     const { callerContext } = this.#deps;
     return callerContext.pass(
-      requireOwn('vote', idOf(vote), await findVote(this.#instance.ports.votes, idOf(vote)), callerContext),
+      requireOwn('vote', idOf(vote), await findVote(this.#instance.ports.votes, idOf(vote)), callerContext.apparent),
     );
   }
 
@@ -288,7 +288,7 @@ export class Votes<Client = unknown> {
   async #found(id: string): Promise<StoredVote> {
     const vote = await this.#instance.ports.votes.find(id);
     if (vote === undefined) throw VoteNotFound(id);
-    return requireOwn('vote', id, vote, this.#deps.callerContext);
+    return requireOwn('vote', id, vote, this.#deps.callerContext.apparent);
   }
 }
 

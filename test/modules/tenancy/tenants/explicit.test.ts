@@ -55,8 +55,43 @@ describe('listeners that share a queue', () => {
     expect(invoices).toEqual([]);
   });
 
-  it('may read with another client', async () => {
-    expect(await withSharedQueue(() => world.client.tasks({}))).toEqual([]);
+  const startCarts = async (): Promise<void> => {
+    for (const tenant of ['acme', 'bits']) await world.client.sessions.start('cart', { topic: tenant, tenant });
+  };
+
+  it('read the records of their own tenants with their own clients', async () => {
+    await startCarts();
+    const read: unknown[] = [];
+    await withSharedQueue(async (name, { client }) => read.push([name, (await client.sessions.get('cart'))?.topic]));
+    expect(read.sort()).toEqual([
+      ['acme', 'acme'],
+      ['bits', 'bits'],
+      ['undefined', undefined],
+    ]);
+  });
+
+  it.each<[string, () => Promise<unknown>]>([
+    ['a session', () => world.client.sessions.get('cart')],
+    ['the list of sessions', () => world.client.sessions.list()],
+    ['a schedule', () => world.client.schedules.get('nightly')],
+  ])('cannot read %s with another client', async (_, call) => {
+    await startCarts();
+    expect(await withSharedQueue(call)).toEqual(Array(3).fill(expect.stringContaining('(event, { client })')));
+  });
+
+  it('may read what has no name of a tenant with another client', async () => {
+    const { client } = world;
+    const { id } = await client.submit('unoffered');
+    const thread = await client.threads.open('x', { with: ['bob'] });
+    const read = () => Promise.all([client.tasks({}), client.task(id), client.threads.get(thread.id)]);
+    expect(await withSharedQueue(read)).toEqual([]);
+  });
+
+  it('add the schedule of the tenant that they name', async () => {
+    const add = async (_: string, { tenant }: ListenerContext) =>
+      tenant && world.client.schedules.add({ name: 's', cron: '0 0 * * *', task: { capability: 'invoice', tenant } });
+    expect(await withSharedQueue(add)).toEqual([]);
+    expect((await world.client.schedules.list()).map(({ task }) => task.tenant).sort()).toEqual(['acme', 'bits']);
   });
 });
 
@@ -101,7 +136,9 @@ describe('a tenant that was never created', () => {
     );
     await capped();
     await world.until(client.subscribe('listened', async (_, own) => void (await own.client.submit('invoice'))));
-    await world.until(client.triggers.set({ name: 't', when: { topic: 'triggered' }, task: { capability: 'invoice' } }));
+    await world.until(
+      client.triggers.set({ name: 't', when: { topic: 'triggered' }, task: { capability: 'invoice' } }),
+    );
     const principal = { kind: 'key', id: 'a1b2', roles: ['guest'] } as const;
     const traceparent = `00-${'1'.repeat(32)}-${'1'.repeat(16)}-01`;
     await world.until(new Guest(client.instance, 'mcp', { principal, traceparent }).submit('order', {}));

@@ -105,6 +105,7 @@ const STARTING: readonly NameKind[] = [
   'session',
   'schedule',
   'trigger',
+  'graph thread',
   'thread',
   'vote',
 ];

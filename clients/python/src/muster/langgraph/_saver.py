@@ -226,7 +226,7 @@ class Saver(BaseCheckpointSaver[int]):
 class MusterSaver(Saver):
     """A checkpointer for graphs that you invoke yourself, with or without asyncio.
 
-    In the task of a tenant it reaches only that tenant's threads. Elsewhere, `tenant` or the API key selects them.
+    `tenant` or the API key selects a tenant's threads. In the task of a tenant, pass `tenant=context.tenant`.
     The other options are those of Client.
     """
 
