@@ -512,10 +512,15 @@ export function instanceTopology(prefix: string, instance: string): Topology {
   };
 }
 
+export const KEPT_BROADCASTS_LIMITS = { messages: REQUESTS_MAX_LENGTH, bytes: BROADCASTS_MAX_BYTES };
+
 /** A second copy of an agent's broadcasts, for the time in which it reconnects. */
 export function keptBroadcastsTopology(prefix: string, instance: string, expiresMs: number): Topology {
   const queue = keptBroadcastsQueue(prefix, instance);
-  const limits = { 'x-max-length': REQUESTS_MAX_LENGTH, 'x-max-length-bytes': BROADCASTS_MAX_BYTES };
+  const limits = {
+    'x-max-length': KEPT_BROADCASTS_LIMITS.messages,
+    'x-max-length-bytes': KEPT_BROADCASTS_LIMITS.bytes,
+  };
   const exchange = exchangeName(prefix, 'request');
   return {
     exchanges: [],

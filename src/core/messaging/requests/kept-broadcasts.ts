@@ -1,13 +1,15 @@
 // Keeps an agent's broadcasts while it reconnects. The mailbox goes with its connection, so a second queue gets a copy of
 // each broadcast. That queue is on one node of the broker, and the mailbox still works while that node is down.
 //
-// Invariant: of the two copies of a broadcast, the first to arrive runs.
-import { reportFailure } from '../../../base/async/service.js';
-import { COPY_HEADER } from '../../../base/bus/names.js';
+// Invariant: of the two copies of a broadcast, the first to arrive runs. If the agent may get neither, it reports that.
+import { hash } from 'node:crypto';
+import { inBackground, reportFailure } from '../../../base/async/service.js';
+import { COPY_HEADER, requestKey } from '../../../base/bus/names.js';
 import type { IncomingMessage, Subscription, Topology } from '../../../base/bus/port.js';
-import { keptBroadcastsTopology } from '../../../base/bus/topology.js';
+import { exchangeName, KEPT_BROADCASTS_LIMITS, keptBroadcastsTopology } from '../../../base/bus/topology.js';
 import { Cache } from '../../../base/cache.js';
 import { propertyOf } from '../../../base/errors/record.js';
+import { agentOf } from '../../../base/instances.js';
 import type { Cancel } from '../../../base/time/clock.js';
 import type { CoreInstance } from '../../instance.js';
 
@@ -23,6 +25,10 @@ export class KeptBroadcasts {
   readonly #queue: string;
   /** By event id: the copies from each queue. Counted, because other programs may give all broadcasts one id. */
   readonly #seen: Cache<{ mailbox: number; kept: number }>;
+  /** A binding that the bus does not restore, so a queue that it has declared again lacks it. */
+  readonly #witness: Topology['bindings'][number];
+  /** What has arrived since an outage began, until the probe shows that the queue's backlog has ended. */
+  #backlog: { messages: number; bytes: number; report(): void } | undefined;
   #consumer: Subscription | undefined;
   #offState: Cancel | undefined;
 
@@ -31,6 +37,9 @@ export class KeptBroadcasts {
     this.#instance = instance;
     this.#topology = keptBroadcastsTopology(config.MUSTER_PREFIX, id, config.MUSTER_LEASE_MS + RECONNECT_MS);
     this.#queue = this.#topology.queues[0]!.name;
+    // An agent's login may bind only keys that look like the name of one of its instances.
+    const routingKey = requestKey(`${agentOf(id)}-${hash('sha256', id).slice(0, 6)}`);
+    this.#witness = { exchange: exchangeName(config.MUSTER_PREFIX, 'request'), queue: this.#queue, routingKey };
     this.#seen = new Cache(ports.clock, SEEN);
   }
 
@@ -39,7 +48,9 @@ export class KeptBroadcasts {
     this.#offState = this.#reportOutages(agent);
     try {
       await ports.bus.declare(this.#topology);
+      await this.#bindWitness();
       this.#consumer = await ports.bus.consume(this.#queue, { prefetch: PREFETCH }, (delivery) => {
+        this.#count(delivery.message);
         mailbox.receiveCopy(delivery.message);
         delivery.ack();
       });
@@ -50,18 +61,55 @@ export class KeptBroadcasts {
     }
   }
 
-  /** After the lease, the queue may have expired with its broadcasts. */
+  #bindWitness(): Promise<void> {
+    return this.#instance.ports.bus.declare({ ...this.#topology, bindings: [this.#witness] }, 'once');
+  }
+
+  /** Reports an outage once, if it has outlasted the lease, or if the queue was lost or full. */
   #reportOutages(agent: string): Cancel {
-    const { ports, config, losses } = this.#instance;
-    let lostAt: number | undefined;
+    const { ports, config, losses, emitter } = this.#instance;
+    let outage: { readonly since: number; report(): void } | undefined;
     return ports.bus.onState((state) => {
-      const now = ports.clock.monotonic();
-      if (state === 'connecting') lostAt ??= now;
-      if (state !== 'ready' || lostAt === undefined) return;
-      if (now - lostAt > config.MUSTER_LEASE_MS)
-        losses.add({ kind: 'broadcast', name: '*', reason: 'disconnected', agent });
-      lostAt = undefined;
+      if (state === 'connecting' && outage === undefined) {
+        let isReported = false;
+        const report = (): void => {
+          if (!isReported) losses.add({ kind: 'broadcast', name: '*', reason: 'disconnected', agent });
+          isReported = true;
+        };
+        outage = { since: ports.clock.monotonic(), report };
+        this.#backlog = { messages: 0, bytes: 0, report };
+      }
+      if (state !== 'ready' || outage === undefined) return;
+      if (ports.clock.monotonic() - outage.since > config.MUSTER_LEASE_MS) outage.report();
+      inBackground(emitter, 'keep broadcasts', this.#probe(outage.report));
+      outage = undefined;
     });
+  }
+
+  async #probe(onLost: () => void): Promise<void> {
+    if (this.#consumer === undefined) return onLost();
+    const { exchange, routingKey } = this.#witness;
+    try {
+      await this.#instance.ports.bus.publish({ exchange, routingKey, body: Buffer.from('{}'), type: 'control' });
+    } catch {
+      // Any failure leaves open whether the queue has survived.
+      if (this.#consumer === undefined) return;
+      onLost();
+      await this.#bindWitness();
+    }
+  }
+
+  /** A full queue drops its oldest broadcasts without notice. */
+  #count({ routingKey, body }: IncomingMessage): void {
+    if (routingKey === this.#witness.routingKey) this.#backlog = undefined;
+    const backlog = this.#backlog;
+    if (backlog === undefined) return;
+    backlog.messages += 1;
+    backlog.bytes += body.length;
+    // The probe itself takes a place, and a dropped broadcast may have had the greatest size.
+    const { messages, bytes } = KEPT_BROADCASTS_LIMITS;
+    if (backlog.messages + 1 >= messages || backlog.bytes + this.#instance.config.MUSTER_MAX_PAYLOAD > bytes)
+      backlog.report();
   }
 
   isFirstCopy(id: string, { queue, redelivered, headers }: IncomingMessage): boolean {
@@ -77,7 +125,9 @@ export class KeptBroadcasts {
     const { bus } = this.#instance.ports;
     this.#offState?.();
     bus.forget(this.#topology);
-    await this.#consumer?.cancel();
-    if (this.#consumer !== undefined && bus.state === 'ready') await bus.removeQueue(this.#queue);
+    const consumer = this.#consumer;
+    this.#consumer = undefined;
+    await consumer?.cancel();
+    if (consumer !== undefined && bus.state === 'ready') await bus.removeQueue(this.#queue);
   }
 }

@@ -1,5 +1,6 @@
 // Requests and broadcasts to agents that are full, failing, reconnecting or stopping.
 import * as fc from 'fast-check';
+import { keptBroadcastsQueue } from '../../../../src/base/bus/names.js';
 import {
   type AgentOptions,
   agent,
@@ -78,6 +79,32 @@ describe('a broadcast', () => {
     const { connection } = await join(() => undefined);
     await fleet.until(fleet.outage(connection, ms));
     await fleet.pass(100);
+    expect(fleet.dropped('disconnected')).toBe(times);
+  });
+
+  it('is reported as possibly missed if the node that kept it is lost during a short outage', async () => {
+    const ran: number[] = [];
+    const { connection, running } = await join((n) => void ran.push(n));
+    const { config, id } = running.instance;
+    for (const n of [1, 2]) {
+      const outage = fleet.outage(connection, 1000);
+      await client.broadcast('work', n);
+      if (n === 1) fleet.broker.removeQueue(keptBroadcastsQueue(config.MUSTER_PREFIX, id));
+      await fleet.until(outage);
+      await fleet.pass(2000);
+    }
+    expect([ran, fleet.dropped('disconnected')]).toEqual([[2], 1]);
+  });
+
+  it.each([
+    [9000, 0],
+    [10_001, 1],
+  ])('among %d of a short outage is reported as possibly missed %d times', async (count, times) => {
+    const { connection } = await join(() => undefined);
+    const outage = fleet.outage(connection, 1000);
+    await Promise.all(range(count).map(() => client.broadcast('other')));
+    await fleet.until(outage);
+    await fleet.pass(2000);
     expect(fleet.dropped('disconnected')).toBe(times);
   });
 
