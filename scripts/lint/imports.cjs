@@ -101,6 +101,7 @@ const MODULE_EXCEPTIONS = {
   'modules/automation/triggers/plan.ts -> app/catalog.ts': "Muster's own events, of any module, pass on no tenant",
   'modules/automation/triggers/views.ts -> app/catalog.ts': "a sample of one of Muster's own events has no `data`",
   'modules/storage/partitions/join-stores.ts -> app/stores.ts': 'it joins every store that has partitions',
+  'modules/tenancy/server-users/broker-users.ts -> app/catalog.ts': "a publisher may not send Muster's own events",
   'modules/tenancy/server-users/redis-users.ts -> app/catalog.ts': 'the users of Redis get a rule for every key',
 };
 

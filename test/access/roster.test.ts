@@ -145,3 +145,22 @@ describe('a prefix', () => {
     expect(mayWrite(exchange, routingKey)).toBe(isGranted);
   });
 });
+
+describe('a publisher without Redis', () => {
+  const [user] = brokerUsers('m', readRoster({ users: [{ name: 'hooks', role: 'publisher', redis: false }] }));
+  const { write } = user!.topics.find(({ exchange }) => exchange === 'm.event')!;
+  const allowed = (topics: string[]) => topics.filter((topic) => new RegExp(write).test(`event.${topic}`));
+
+  it("cannot publish Muster's events about work", () => {
+    expect(allowed(['task.completed', 'workflow.step.completed', 'approval.requested', 'cost.recorded'])).toEqual([]);
+  });
+
+  it('can publish its own topics, also beside those', () => {
+    const topics = ['order.paid', 'task.assigned_to_me', 'task.completed.v2', 'shop.task.completed', 'run'];
+    expect(allowed(topics)).toEqual(topics);
+  });
+
+  it('has a permission that every version of RabbitMQ accepts', () => {
+    expect(write.length).toBeLessThanOrEqual(1024);
+  });
+});

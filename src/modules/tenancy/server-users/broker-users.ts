@@ -3,6 +3,7 @@
 //   configure: declare and delete.   write: publish to an exchange, bind a queue.   read: consume, purge, bind to an
 //   exchange.
 
+import { EVENT_NAMES } from '../../../app/catalog.js';
 import { LADDER_LEVELS } from '../../../base/bus/delay-ladder.js';
 import { KEPT_BROADCASTS, replyQueue } from '../../../base/bus/names.js';
 import {
@@ -43,6 +44,23 @@ const SUFFIX = '-[a-z0-9]{6}';
  * off as a task. readLetter() distrusts the other events that match the binding of a dead-letter queue.
  */
 const EVENT = `^event(?!(\\.${NAME})*\\.task\\.${NAME}\\.p[0-3]$)(\\.${NAME}){1,8}$`;
+/**
+ * The first words of those of Muster's own events that report work, money or decisions. A pattern for all of its events
+ * would exceed the 1,024 bytes that some versions of RabbitMQ allow (pattern-limit.ts).
+ */
+const PROTECTED = [
+  'task',
+  'tree',
+  'run',
+  'workflow',
+  'approval',
+  'letter',
+  'vote',
+  'cost',
+  'budget',
+  'tenant',
+  'server',
+];
 const PATH = `([01]\\.){${LADDER_LEVELS}}`;
 
 const quoted = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
@@ -51,6 +69,17 @@ const oneOf = (names: readonly string[]): string => (names.length === 1 ? names[
 const granted = (entries: readonly string[], unless = ''): string =>
   oneOf(entries.map((entry) => (isPrefix(entry) ? `${entry.slice(0, -1)}[a-z0-9_-]*${unless}` : entry)));
 const whole = (...patterns: readonly string[]): string => (patterns.length === 0 ? NOTHING : `^${oneOf(patterns)}$`);
+
+/** Like EVENT, for a login without Redis. It can change no stored state, so it must not announce such a change either. */
+function foreignEvent(): string {
+  const groups = PROTECTED.map((word) => {
+    const endings = EVENT_NAMES.filter((name) => name.startsWith(`${word}.`)).map((name) =>
+      name.slice(word.length + 1),
+    );
+    return `${word}\\.${oneOf(endings.map(quoted))}`;
+  });
+  return `^(?!event\\.${oneOf(groups)}$)${EVENT.slice(1)}`;
+}
 
 export function brokerUsers(prefix: string, roster: Roster): BrokerUser[] {
   const { agents, users } = roster;
@@ -184,7 +213,7 @@ function otherUser(prefix: string, user: RosterUser, instances: readonly string[
           topic(prefix, 'assigned', `^${ID}$`, NOTHING),
           topic(prefix, 'request', anyKey('request'), `^(${ownKeys('request', instances)}|${BROADCAST_KEY})?$`),
           topic(prefix, 'reply', NOTHING, `^${ownKeys('reply', instances)}$`),
-          topic(prefix, 'event', EVENT, '^event\\.'),
+          topic(prefix, 'event', user.redis === false ? foreignEvent() : EVENT, '^event\\.'),
         ],
       };
     }
