@@ -47,7 +47,7 @@ import type { TenantData } from '../modules/tenancy/tenants/data/redis-store.js'
 import type { AuditStore } from '../modules/views/audit/store.js';
 import type { OverviewStore } from '../modules/views/overview/store.js';
 import type { ThroughputStore } from '../modules/views/throughput/redis-store.js';
-import type { Keys } from './catalog.js';
+import { EVENT_NAMES, type Keys } from './catalog.js';
 import { redisPermissions } from './redis-permissions.js';
 
 export interface Stores extends CoreStores {
@@ -230,7 +230,7 @@ export function commonStores(connections: StoreConnections): Stores {
     subscriptions: atFirstUse(() => {
       const { SubscriptionStore } =
         require('../core/messaging/subscriptions/redis-store.js') as typeof import('../core/messaging/subscriptions/redis-store.js');
-      return new SubscriptionStore(redis, keys);
+      return new SubscriptionStore(redis, keys, EVENT_NAMES);
     }),
     relays: atFirstUse(() => {
       const { redisRelayStore } =

@@ -22,6 +22,7 @@ import { Values } from './data/values/values.js';
 import { createEmitter, type Emitter } from './emitter.js';
 import { formatsRead } from './formats/store.js';
 import { currentActor } from './journal/actor.js';
+import { ConfirmedEvents } from './messaging/events/confirmed.js';
 import { Listeners } from './messaging/events/listeners.js';
 import { Losses } from './messaging/events/losses.js';
 import { EventFeed } from './messaging/events/publish.js';
@@ -146,6 +147,7 @@ export abstract class CoreInstance {
   /** Warns about submitted tasks that no agent can run; undefined if the log level hides warnings. */
   offerWatch: OfferWatch | undefined;
   readonly feed: EventFeed;
+  readonly confirmedEvents: ConfirmedEvents;
   readonly topics: TopicPublisher;
   readonly listeners: Listeners;
   readonly losses: Losses;
@@ -305,7 +307,9 @@ export abstract class CoreInstance {
       names,
       breakers: guard,
     });
+    this.confirmedEvents = new ConfirmedEvents(this);
     this.feed = new EventFeed({
+      confirmed: this.confirmedEvents,
       bus,
       clock,
       prefix,
@@ -316,7 +320,9 @@ export abstract class CoreInstance {
     this.mailbox.add({
       onResponse: (response, message) => this.requests.onResponse(response, message),
       onControl: (command) => {
-        if (command.command === 'events_wanted') this.feed.wanted();
+        if (command.command !== 'events_wanted') return;
+        this.feed.wanted();
+        void this.confirmedEvents.read();
       },
     });
   }
@@ -327,7 +333,7 @@ export abstract class CoreInstance {
     try {
       // The mailbox declares the queues of this version, which nothing would empty in a fleet of an earlier one.
       const opening = this.#requireCurrentFleet().then(() => this.mailbox.open());
-      await waitForAll([this.#registerFormats(), opening, this.outcomes.start()]);
+      await waitForAll([this.#registerFormats(), opening, this.outcomes.start(), this.confirmedEvents.read()]);
     } catch (error) {
       // Other instances may share the ports, so remove everything that this one registered.
       await this.close();
@@ -435,6 +441,7 @@ export abstract class CoreInstance {
     this.listeners.close();
     this.losses.close();
     await this.offerWatch?.stop();
+    this.confirmedEvents.stop();
     const flushed = Promise.all([
       this.dispatcher.flushed(),
       this.taskQueues.stop(),

@@ -163,6 +163,8 @@ export class QueueCommands {
   async redrive(redrive: Redrive): Promise<Exclude<RedriveAnswer, { outcome: 'more' | 'unknown' }>> {
     const { tasks, emitter, dispatcher } = this.#deps;
     await dispatcher.waitForCapacity();
+    // The process that ended a workflow may have died before it announced that, and the replay erases the end.
+    await this.#deps.history.end(redrive.id);
     for (;;) {
       const answer = await tasks.redrive(redrive);
       if (answer.outcome === 'unknown') throw TaskNotFound(redrive.id);

@@ -17,7 +17,11 @@ import { HeldEvent } from '../../core/messaging/subscriptions/held-event.js';
 import { CLAIM_EVERY_MS } from '../../core/messaging/subscriptions/operate.js';
 import { keyOf, mayRepeat } from '../../core/messaging/subscriptions/repeats.js';
 import { EventScreen, type Taker } from '../../core/messaging/subscriptions/screen.js';
-import { declareSubscription, SubscriptionQueue } from '../../core/messaging/subscriptions/subscription-queue.js';
+import {
+  announceReader,
+  declareSubscription,
+  SubscriptionQueue,
+} from '../../core/messaging/subscriptions/subscription-queue.js';
 import { eventRecord } from './event-record.js';
 import type { HeldDeliveries } from './held-deliveries.js';
 import { takeTurn } from './ordered-turn.js';
@@ -75,7 +79,9 @@ export class HttpSubscriptions {
       throw TopologyMissing(`queue '${queue}'`);
     for (const patterns of [undefined, [pattern]]) this.#recent.take(claimerOf({ ...ref, patterns }));
     if (replace) await subscription.replacePatterns([pattern]);
-    else inBackground(emitter, `index of subscription ${name}`, ports.subscriptions.change(name, { bound: [pattern] }));
+    const indexed = replace ? Promise.resolve() : ports.subscriptions.change(name, { bound: [pattern] });
+    const announced = indexed.then(() => announceReader(this.#instance, [pattern]));
+    inBackground(emitter, `index of subscription ${name}`, announced);
   }
 
   /** Deletes the subscription with its events. */

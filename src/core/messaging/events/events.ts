@@ -2,7 +2,15 @@
 import { event } from '../../../base/telemetry/define-event.js';
 
 export const LOSS_KINDS = ['event', 'broadcast', 'request', 'callback'] as const;
-export const LOSS_REASONS = ['overflow', 'stopping', 'disconnected', 'unclaimed', 'declined', 'refused'] as const;
+export const LOSS_REASONS = [
+  'overflow',
+  'stopping',
+  'disconnected',
+  'unclaimed',
+  'declined',
+  'refused',
+  'unpublished',
+] as const;
 
 export interface Loss {
   readonly kind: (typeof LOSS_KINDS)[number];
@@ -19,12 +27,13 @@ const EXPLANATIONS: Readonly<Record<string, string>> = {
   unclaimed: 'the agent did not claim them',
   declined: 'the HTTP agent was full or stopping',
   refused: "'callback_url' is supported only over HTTP; set the property reply_to instead",
+  unpublished: 'RabbitMQ has not accepted them from this process',
 };
 
 export const messageEvents = {
   /**
    * Messages were not handled. `kind`: event, broadcast, request or callback. `name`: the pattern or action. `reason`:
-   * overflow, stopping, disconnected, unclaimed, declined or refused. With `disconnected`, `count` is the number of interruptions.
+   * overflow, stopping, disconnected, unclaimed, declined, refused or unpublished. With `disconnected`, `count` is the number of interruptions.
    */
   'message.dropped': event<{
     readonly kind: string;

@@ -2,6 +2,7 @@
 // probe: if no queue is bound, the broker returns it and the kind is muted for two seconds. Other events of that kind
 // wait for the result. A new subscriber announces itself with a broadcast, which ends all muting.
 // Every event is numbered, even if it is not sent, so that the event feed can detect gaps.
+// An event that a durable subscription or a trigger receives goes through confirmed.ts instead.
 
 import type { Bus } from '../../../base/bus/port.js';
 import { broadcastAddress, eventKey, exchangeName } from '../../../base/bus/topology.js';
@@ -9,6 +10,7 @@ import type { Cancel, Clock } from '../../../base/time/clock.js';
 import { withEventAliases } from '../../../base/wire/events.js';
 import type { EmittedName, EmittedRecord } from '../../catalog.js';
 import type { Emitter, EventContent } from '../../emitter.js';
+import type { ConfirmedEvents } from './confirmed.js';
 
 /** The header that carries an event's sequence number within its source. */
 export const EVENT_NUMBER = 'x-muster-number';
@@ -50,6 +52,7 @@ interface FeedDeps {
   readonly prefix: string;
   readonly eventNames: readonly string[];
   readonly hasAliases?: boolean;
+  readonly confirmed?: Pick<ConfirmedEvents, 'has' | 'publish' | 'refresh'>;
 }
 
 export class EventFeed {
@@ -81,6 +84,7 @@ export class EventFeed {
   #wants(event: EmittedName): boolean {
     const listening = this.#kinds.get(event)?.listening;
     if (listening === undefined) return false;
+    if (this.#deps.confirmed?.has(event)) return true;
     const open = typeof listening === 'string' || this.#deps.clock.monotonic() >= listening.mutedUntil;
     if (!open) this.#number += 1;
     return open;
@@ -89,6 +93,12 @@ export class EventFeed {
   #forward(record: EmittedRecord): void {
     const kind = this.#kinds.get(record.event);
     if (kind === undefined) return;
+    const { confirmed } = this.#deps;
+    if (kind.listening === 'yes' || confirmed?.has(record.event)) confirmed?.refresh();
+    if (confirmed?.has(record.event)) {
+      confirmed.publish(record);
+      return;
+    }
     if (this.#deps.bus.state !== 'ready') {
       this.#number += 1;
       return;

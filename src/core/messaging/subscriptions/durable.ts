@@ -20,7 +20,7 @@ import { Leader } from './leader.js';
 import { keyOf, Repeats } from './repeats.js';
 import { judgeEvent } from './rules.js';
 import { EventScreen } from './screen.js';
-import { STORE_WAIT_MS, SubscriptionQueue } from './subscription-queue.js';
+import { announceReader, STORE_WAIT_MS, SubscriptionQueue } from './subscription-queue.js';
 
 /** How often the entry in the index is written again, in case Redis has lost it. */
 const INDEX_EVERY_MS = 30_000;
@@ -107,7 +107,7 @@ export class DurableSubscriber implements Listener {
     const { ports, emitter } = this.#instance;
     await this.#queue.declare(this.#topology);
     if (this.#options.replace) await this.#queue.replacePatterns(this.#options.patterns, this.#leader !== undefined);
-    const indexed = this.#index();
+    const indexed = this.#index().then(() => announceReader(this.#instance, this.#options.patterns));
     inBackground(emitter, `index of subscription ${this.#queue.name}`, indexed);
     await within(ports.clock, STORE_WAIT_MS, indexed);
     if (this.#isStopping) return;

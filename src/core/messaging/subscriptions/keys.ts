@@ -10,7 +10,7 @@ export const subscriptionKeys = {
   erasedEvents: key('once:#erased-events', 'hash; erased tenant -> ms until which its events are dropped; permanent'),
   eventReaders: key(
     'once:#event-readers',
-    'hash; "<event that the outbox keeps> <subscription or trigger> <pattern that matches it>" -> 1; until the pattern is unbound',
+    'hash; "<event that the outbox keeps, or #other> <subscription or trigger> <pattern that matches it>" -> 1; until the pattern is unbound',
   ),
   subscriptionLeader: key(
     (name: string) => `subscription-leader:${name}`,

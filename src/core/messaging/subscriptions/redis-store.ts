@@ -45,10 +45,8 @@ const OWED_EVENTS = [
   'approval.requested',
 ];
 
-const readerFields = (name: string, patterns: readonly string[] = []): string[] =>
-  patterns.flatMap((pattern) =>
-    OWED_EVENTS.filter((event) => matchesAny([pattern], event)).map((event) => `${event} ${name} ${pattern}`),
-  );
+/** In place of an event in a field: the pattern matches other events of Muster's own (events/confirmed.ts). */
+const OTHER_EVENTS = '#other';
 
 const lead = loadScript('core/messaging/subscriptions', 'lead');
 
@@ -56,10 +54,12 @@ const lead = loadScript('core/messaging/subscriptions', 'lead');
 export class SubscriptionStore {
   readonly #redis: Redis;
   readonly #keys: CoreKeys;
+  readonly #eventNames: readonly string[];
   #onReadersChanged: (() => Promise<void>) | undefined;
 
   /** @internal */
-  constructor(redis: Redis, keys: CoreKeys) {
+  constructor(redis: Redis, keys: CoreKeys, eventNames: readonly string[] = []) {
+    this.#eventNames = eventNames;
     this.#redis = redis;
     this.#keys = keys;
   }
@@ -86,10 +86,26 @@ export class SubscriptionStore {
     return created === 1;
   }
 
-  /** Records only which of OWED_EVENTS a queue receives. The index does not list the queues of triggers. */
+  /** Records only which of Muster's own events a queue receives. The index does not list the queues of triggers. */
   async changeReaders(name: string, { bound, unbound }: Pick<SubscriptionChange, 'bound' | 'unbound'>): Promise<void> {
-    if (await this.#writeReaders(readerFields(name, bound), readerFields(name, unbound)))
+    if (await this.#writeReaders(this.#readerFields(name, bound), this.#readerFields(name, unbound)))
       await this.#onReadersChanged?.();
+  }
+
+  #readerFields(name: string, patterns: readonly string[] = []): string[] {
+    return patterns.flatMap((pattern) => {
+      const matches = (event: string): boolean => matchesAny([pattern], event);
+      const hasOthers = this.#eventNames.some((event) => !OWED_EVENTS.includes(event) && matches(event));
+      const events = [...OWED_EVENTS.filter(matches), ...(hasOthers ? [OTHER_EVENTS] : [])];
+      return events.map((event) => `${event} ${name} ${pattern}`);
+    });
+  }
+
+  /** Those of Muster's own events that a durable queue receives, except OWED_EVENTS. */
+  async otherEventsRead(): Promise<string[]> {
+    const fields = (await this.readers()).filter((field) => field.startsWith(`${OTHER_EVENTS} `));
+    const patterns = fields.map((field) => field.slice(field.lastIndexOf(' ') + 1));
+    return this.#eventNames.filter((event) => !OWED_EVENTS.includes(event) && matchesAny(patterns, event));
   }
 
   /** For partitions, each of which needs a copy of the readers. A change waits for the listener. */

@@ -18,7 +18,7 @@ import { grantHint } from '../../permissions.js';
 import { announceSubscriber } from '../events/publish.js';
 import type { SubscriptionFailure } from './contract.js';
 import type { StoredSubscription } from './redis-store.js';
-import { additions, isLater } from './releases.js';
+import { additions, isLater, matchesAny } from './releases.js';
 
 /** The binding for retries goes with the queue, which another process may delete and create again. */
 const RETURNS_KNOWN_MS = 5000;
@@ -67,6 +67,14 @@ export async function declareSubscription(instance: CoreInstance, topology: Topo
   announceSubscriber(ports.bus, config.MUSTER_PREFIX);
   // This process need not wait for its own broadcast.
   instance.feed.wanted();
+}
+
+/** Call once the store has the patterns of a durable queue, so that all processes publish its events with a confirm. */
+export async function announceReader(instance: CoreInstance, patterns: readonly string[]): Promise<void> {
+  const { ports, config, modules } = instance;
+  if (!modules.eventNames.some((event) => matchesAny(patterns, event))) return;
+  announceSubscriber(ports.bus, config.MUSTER_PREFIX);
+  await instance.confirmedEvents.read();
 }
 
 export class SubscriptionQueue {

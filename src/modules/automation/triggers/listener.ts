@@ -4,7 +4,11 @@
 // application. Only the leader consumes that one, because it cannot be declared with a single active consumer.
 import { repeat, type Service } from '../../../base/async/service.js';
 import { waitForAll } from '../../../base/async/wait-for-all.js';
-import { declareSubscription, SubscriptionQueue } from '../../../core/messaging/subscriptions/subscription-queue.js';
+import {
+  announceReader,
+  declareSubscription,
+  SubscriptionQueue,
+} from '../../../core/messaging/subscriptions/subscription-queue.js';
 import { Consumer, LOOP } from './consumer.js';
 import type { EventTrigger } from './contract.js';
 import type { TriggerHost } from './ports.js';
@@ -90,6 +94,7 @@ class Listener {
     if (consumer === undefined) {
       await declareSubscription(instance, own.topology([topic], QUEUE_EXPIRES_MS));
       await instance.ports.subscriptions.changeReaders(own.name, { bound: [topic] });
+      await announceReader(instance, [topic]);
       if (signal.aborted) return;
       consumer = new Consumer(instance, name, topicSource(instance, own.queue));
     }

@@ -4,6 +4,7 @@ import { StoreUnavailable } from '../../../../src/base/errors/errors.js';
 import { SubscriptionQueue } from '../../../../src/core/messaging/subscriptions/subscription-queue.js';
 import { agent, capability, NonRetryableError, workflow } from '../../../../src/index.js';
 import { ManualWorld } from '../../../../src/interfaces/testing/index.js';
+import { VirtualFleet } from '../../../support/virtual-fleet.js';
 
 let world: ManualWorld;
 beforeEach(async () => {
@@ -146,11 +147,63 @@ describe.each([
     expect(heard.map((event) => Object(event).phase).sort()).toEqual(['cancelled', 'completed']);
   });
 
+  it('task.started, which the store does not keep', async () => {
+    expect(await heardOf('task.started', (client) => client.submit('send'))).toMatchObject([{ capability: 'send' }]);
+  });
+
   it('approval.requested', async () => {
     const heard = await heardOf('approval.requested', (client) =>
       client.submit('send', {}, { requiresApproval: true }),
     );
     expect(heard).toMatchObject([{ capability: 'send' }]);
+  });
+});
+
+it('announces the failure of a workflow that is replayed before any process has recorded its end', async () => {
+  const { client } = world;
+  const phases: unknown[] = [];
+  await world.until(client.subscribe('workflow.ended', ({ phase }) => void phases.push(phase), { durable: 'books' }));
+  await agent(
+    'ann',
+    workflow('order', (_, flow) => flow.sleep('wait', 10_000)),
+  ).start(client);
+  const { id } = await world.until(client.submit('order'));
+  await world.advance(1000);
+  // This is all that remains of a process which dies after it has ended the task.
+  await client.instance.ports.tasks.cancel(id, { state: 'dead', reason: 'attempts_exhausted' });
+  await world.until(client.instance.taskCommands.redrive({ id, death: 1 }));
+  await world.advance(30_000);
+  expect(phases).toEqual(['failed', 'completed']);
+});
+
+describe('an event of a process that has lost its connection', () => {
+  async function disconnected() {
+    const fleet = new VirtualFleet();
+    const heard: unknown[] = [];
+    const [early, subscriber] = [await fleet.connect(), await fleet.connect()];
+    await fleet.until(subscriber.subscribe('limit.*', ({ limit }) => void heard.push(limit), { durable: 'audit' }));
+    const clients = { early, late: await fleet.connect() };
+    await fleet.pass(100);
+    for (const [name, client] of Object.entries(clients)) {
+      fleet.broker.disconnect(client.instance.ports.bus);
+      await fleet.until(client.limits.set(name, { concurrency: 1 }));
+    }
+    await fleet.pass(25_000);
+    return { fleet, heard, clients: Object.values(clients) };
+  }
+
+  it('arrives once the process reconnects, whether it started before the subscription or after it', async () => {
+    const { fleet, heard, clients } = await disconnected();
+    for (const { instance } of clients) fleet.broker.reconnect(instance.ports.bus);
+    await fleet.pass(15_000);
+    expect(heard.sort()).toEqual(['early', 'late']);
+  });
+
+  it('is reported if the process stops first', async () => {
+    const { fleet, clients } = await disconnected();
+    await fleet.until(Promise.all(clients.map((client) => client.close())));
+    await fleet.pass(15_000);
+    expect(fleet.dropped('unpublished')).toBe(2);
   });
 });
 
