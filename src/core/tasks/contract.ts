@@ -378,10 +378,9 @@ export const taskMessage = z.looseObject({
   labels: labels.optional().meta({ description: 'The labels of the task, including inherited ones.' }),
   added_labels: addedLabels,
   budgeted: z.boolean().optional().meta({ description: 'True if the root of the task has a budget.' }),
-  replaceable: z
-    .literal(true)
-    .optional()
-    .meta({ description: 'Set by Muster if the task, its run or a task above it has `unique.replace`.' }),
+  replaceable: z.literal(true).optional().meta({
+    description: 'Set by Muster if `unique.replace` or `cancel_previous` applies to the task or one above it.',
+  }),
   results_of: z
     .array(z.looseObject({ key: z.string(), task: taskId }))
     .optional()

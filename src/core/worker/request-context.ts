@@ -13,11 +13,11 @@ import { type Chain, chainIn, type Sponsor, sponsorIn } from '../messaging/reque
 import type { RequestEvent } from '../messaging/requests/contract.js';
 import type { Terms } from '../messaging/requests/terms.js';
 import { type BreakerOptions, underBreaker } from '../policies/breakers/dependency-call.js';
-import { isGuestMark } from '../ports/exposure/contract.js';
 import type { ServedRequest } from '../policies/budgets/tasks/requests.js';
 import type { LockOptions } from '../policies/locks/client.js';
 import type { HeldLock } from '../policies/locks/keeper.js';
 import type { Client } from '../ports/client.js';
+import { isGuestMark } from '../ports/exposure/contract.js';
 import { UntrustedRefused } from '../queue/task/errors.js';
 import type { Origin } from '../queue/task/origin.js';
 import { acquiredBy, readBy, strictest, type Untrusted, untrustedFrom } from '../queue/task/untrusted/contract.js';
@@ -155,7 +155,12 @@ export class RequestContext implements Context {
   }
 
   get served(): ServedRequest {
-    return { ...this.#sponsor, action: this.#offer.name, deadline: this.#deadline, isOfGuest: isGuestMark(this.untrusted) };
+    return {
+      ...this.#sponsor,
+      action: this.#offer.name,
+      deadline: this.#deadline,
+      isOfGuest: isGuestMark(this.untrusted),
+    };
   }
 
   get aborted(): boolean {

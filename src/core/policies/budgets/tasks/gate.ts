@@ -1,11 +1,11 @@
 // Decides whether a handler may start or resume under a spent budget. policy.ts decides for handlers that are running.
 
 import type { CoreInstance } from '../../../instance.js';
+import { isGuestMark } from '../../../ports/exposure/contract.js';
 import type { AttemptEnd } from '../../../queue/attempt/rules/verdict.js';
 import { failedWith } from '../../../queue/attempt/settle.js';
 import { type Lineage, pathOf } from '../../../queue/task/lineage.js';
 import { hasUndoKey, undoneBy } from '../../../queue/task/rules/of-workflow.js';
-import { isGuestMark } from '../../../ports/exposure/contract.js';
 import { handoffKeyOf } from '../../../queue/task/rules/reserved-keys.js';
 import { isFinal } from '../../../tasks/contract.js';
 import { isSpent, spentError, suspends } from '../rules.js';
