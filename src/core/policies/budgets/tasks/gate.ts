@@ -1,6 +1,7 @@
 // Decides whether a handler may start or resume under a spent budget. policy.ts decides for handlers that are running.
 
 import type { CoreInstance } from '../../../instance.js';
+import { isGuestMark } from '../../../ports/exposure/contract.js';
 import type { AttemptEnd } from '../../../queue/attempt/rules/verdict.js';
 import { failedWith } from '../../../queue/attempt/settle.js';
 import { type Lineage, pathOf } from '../../../queue/task/lineage.js';
@@ -30,7 +31,7 @@ export async function admitUnderBudget(
         state: budget.refused === undefined ? 'raised' : 'refused',
       });
     if (budget?.tenant?.isCreated === false) {
-      const refusal = await refusalOfUncreated(instance.ports, budget.tenant.name);
+      const refusal = await refusalOfUncreated(instance.ports, budget.tenant.name, isGuestMark(lineage.untrusted));
       if (refusal !== undefined && !(await isUnderWay(instance, attempt, lineage))) {
         instance.emitter.emit('tenant.unknown', { tenant: budget.tenant.name, alike: refusal.alike, task: id });
         return { end: failedWith(refusal.error, { retryable: false }) };
