@@ -1,5 +1,5 @@
 // Data reaches somebody outside the fleet only where the code sends it.
-import { streamText } from 'ai';
+import { generateText, streamText } from 'ai';
 import { connect } from '../../src/app/client/connect.js';
 import { extrasIn } from '../../src/base/telemetry/trace-extras.js';
 import type { Principal } from '../../src/core/access/contract.js';
@@ -72,7 +72,7 @@ it('drops the members of the baggage that hold a secret', () => {
   expect(extrasIn({ baggage })).toEqual({ baggage: 'user=ann,sentry-public_key=49d0f738' });
 });
 
-it("no route shows a tenant's key an error or a log line", async () => {
+it("no route shows a tenant's key an error, a log line or the result of a step", async () => {
   const MARKER = 'address-of-another-customer';
   const fail = (code = 'DB_ERROR', message = `duplicate key ${MARKER}`) => {
     throw Object.assign(new Error(message, { cause: new Error(MARKER) }), { code });
@@ -85,11 +85,17 @@ it("no route shows a tenant's key an error or a log line", async () => {
     }),
     capability('declined', twice).handle(() => fail('PUBLIC_DECLINED', 'The card was declined.')),
     capability('slow', { retry: { base_ms: 60_000, cap_ms: 60_000 } }).handle(() => fail()),
-    capability('echo').handle((input) => input),
+    capability('echo').handle(async (input, context) => {
+      await context.once('read', () => MARKER);
+      await generateText({ model: durable(context).model(scriptedModel(() => MARKER)), prompt: 'Hi' });
+      return input;
+    }),
     workflow('order', async (_, flow) => {
       await flow.step('tool', () =>
         flow.context.emit({ type: 'tool-output-error', toolCallId: 'a', errorText: MARKER }),
       );
+      await generateText({ model: durable(flow).model(scriptedModel(() => MARKER)), prompt: 'Hi' });
+      await flow.step('read', () => MARKER);
       await flow.step('try', () => fail(), twice).catch(() => undefined);
       await flow.task('child', 'broken', {});
     }),
@@ -118,7 +124,7 @@ it("no route shows a tenant's key an error or a log line", async () => {
     run_id: [run.id, order!],
     letter_id: letters.map(({ id }) => id),
     root: [order!],
-    number: ['1', '2', '3', '4'],
+    number: ['1', '2', '3', '4', '5', '6', '7'],
     tenant: ['acme'],
   };
   const filled = (path: string): string[] => {

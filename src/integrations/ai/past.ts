@@ -2,7 +2,7 @@
 
 import { propertyOf } from '../../base/errors/record.js';
 import { decodeValue, type Progress, type StepEntry } from '../../core/adapter/history.js';
-import { parseAiStep } from './history/model-steps.js';
+import { parseAiStep, roundOfAbort } from './history/model-steps.js';
 import type { PromptDigests } from './identity.js';
 import { type Answer, toolCallsIn } from './protocol.js';
 import type { ShownMessage } from './transcript.js';
@@ -24,7 +24,7 @@ export interface PastConversation {
   /** A tool has run or has asked for an approval. */
   hasActed: boolean;
   rounds: number;
-  /** One of its calls was waiting, running or due for a retry when the last attempt ended. */
+  /** One of its calls was waiting, running or due for a retry when the last attempt ended, or its abort has failed that attempt. */
   isInterrupted: boolean;
   /** A person may have approved something because of its answer. */
   precedesApproval: boolean;
@@ -71,7 +71,7 @@ export function pastOf(progress: Progress): Past {
     ends.set(conversation, i);
   }
   for (const name of progress.unfinished()) {
-    const ai = parse(name);
+    const ai = parse(name) ?? (progress.roleOf(name) === 'application' ? undefined : roundOfAbort(name));
     const conversation = ai && byName.get(ai.conversation);
     if (conversation !== undefined && ai!.round >= conversation.rounds) conversation.isInterrupted = true;
   }

@@ -118,8 +118,8 @@ export class Program {
       if (!(await within(EXIT_MS, this.exited))) killGroup(child, 'SIGTERM');
       await within(EXIT_MS, this.exited);
     }
-    killGroup(child, 'SIGKILL');
-    await Promise.all([this.exited, killMarked(this.#mark)]);
+    await killMarked(this.#mark).finally(() => killGroup(child, 'SIGKILL'));
+    await this.exited;
     unguardGroup(child.pid!, this.#mark);
     // Its last messages may still be in the pipe.
     if (isGraceful) await within(EXIT_MS, this.connection.closed);

@@ -6,6 +6,7 @@
 
 import type { BaseLanguageModelInput } from '@langchain/core/language_models/base';
 import { BaseChatModel } from '@langchain/core/language_models/chat_models';
+import type { ChatModelStreamEvent } from '@langchain/core/language_models/event';
 import type { AIMessage, AIMessageChunk, BaseMessage } from '@langchain/core/messages';
 import type { ChatGeneration, LLMResult } from '@langchain/core/outputs';
 import { AsyncLocalStorageProviderSingleton } from '@langchain/core/singletons';
@@ -85,6 +86,30 @@ export const separatingStreamedIds = (stream: Generate): Generate =>
       }
     })();
   };
+
+type Events = AsyncIterable<ChatModelStreamEvent>;
+
+/** For the events of BaseChatModel.streamEvents(). Call it where the model is called. */
+export function separatingEventIds(): (prompt: readonly BaseMessage[], events: Events) => Events {
+  const separatorOf = separatorsHere();
+  return async function* (prompt, events) {
+    if (separatorOf === undefined) return yield* events;
+    const separate = separatorOf(prompt, 0);
+    const known = new Map<number, Promise<string>>();
+    const withOwnId = async <Block extends object>(block: Block, index: number): Promise<Block> => {
+      const { type, id } = Object(block);
+      if (!id || !/^(invalid_)?tool_call(_chunk)?$/.test(type)) return block;
+      return { ...block, id: await known.getOrInsertComputed(index, () => separate(id, known.size)) };
+    };
+    for await (const event of events) {
+      if (event.event === 'content-block-start' || event.event === 'content-block-finish')
+        yield { ...event, content: await withOwnId(event.content, event.index) };
+      else if (event.event === 'content-block-delta' && event.delta.type === 'block-delta')
+        yield { ...event, delta: { ...event.delta, fields: await withOwnId(event.delta.fields, event.index) } };
+      else yield event;
+    }
+  };
+}
 
 function idsIn(message: unknown): string[] {
   const calls: unknown = Object(message).tool_calls;

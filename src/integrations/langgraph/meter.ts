@@ -19,8 +19,9 @@ import { cutOffText, fullContextText } from '../ai/output-limit.js';
 import { meaningOf, receivedBefore } from '../ai/provider.js';
 import type { Interruption, Meter } from '../ai/quote.js';
 import type { ReportedUsage } from '../ai/remote-contract.js';
-import { describeCall, type Fields, isCutOff, paidCallIn, usageOf } from './model-calls.js';
+import { describeCall, type Fields, isCutOff, usageOf } from './model-calls.js';
 import { asOneCall, hookModels, METER_NAME, outerWatcher, refuseCall, watchCall } from './model-hooks.js';
+import { type OpenCall, otherRequests } from './other-requests.js';
 
 interface Call extends Omit<Bill, 'cost'> {
   readonly account: Account;
@@ -60,50 +61,10 @@ export function meterOfWork(work: RunningWork | undefined): ModelMeter | undefin
   return context && (meters.get(context) ?? new ModelMeter(context));
 }
 
-/** By AsyncCaller: what its first request has shown. It resolves to undefined if that was no paid call. */
-const senders = new WeakMap<object, Promise<Description | undefined>>();
-
-/**
- * LangChain's embedding models share no method, and neither do the low-level methods of chat models. Such a request is
- * recognized by its first response, and charged afterwards. The others wait for it, and are reserved.
- */
-async function chargingRequests(work: RunningWork, sender: object, send: () => Promise<unknown>): Promise<unknown> {
-  for (let first = senders.get(sender); first !== undefined; first = senders.get(sender)) {
-    const known = await first;
-    // The first request has failed.
-    if (senders.get(sender) !== first) continue;
-    if (known === undefined) return chargedAfterwards(work, await send());
-    return meterOfWork(work)?.around(known, send, (sent) => paidCallIn(sent)?.usage) ?? send();
-  }
-  const { promise, resolve } = Promise.withResolvers<Description | undefined>();
-  senders.set(sender, promise);
-  let described: Description | undefined;
-  try {
-    const response = await send().catch((error) => {
-      senders.delete(sender);
-      throw error;
-    });
-    described = paidCallIn(response)?.described;
-    return await chargedAfterwards(work, response);
-  } finally {
-    resolve(described);
-  }
-}
-
-async function chargedAfterwards(work: RunningWork, response: unknown): Promise<unknown> {
-  const found = paidCallIn(response);
-  if (found !== undefined) await meterOfWork(work)?.record(found.described, found.usage);
-  return response;
-}
-
 export const modelsHooked = hookModels(() => {
   const work = currentWork();
-  return (
-    work && {
-      findMeter: () => meterOfWork(work),
-      sendOther: (sender, send) => chargingRequests(work, sender, send),
-    }
-  );
+  const findMeter = () => meterOfWork(work);
+  return work && { findMeter, followOthers: () => otherRequests(findMeter) };
 });
 
 const currentNode = (): string | undefined =>
@@ -190,23 +151,29 @@ export class ModelMeter extends BaseCallbackHandler {
     return this.handleChainEnd(error, run);
   }
 
-  /** Meters a call that reaches no callback. Its usage is estimated, unless `usageIn` finds it. */
-  async around<T>(
-    described: Description,
-    send: () => Promise<T>,
-    usageIn?: (result: T) => ReportedUsage | undefined,
-  ): Promise<T> {
-    await modelsHooked;
-    const id = servicesOf(this.#context.client).names.name(12);
+  /** Meters a call that reaches no callback, and estimates its usage. */
+  around<T>(described: Description, send: () => Promise<T>): Promise<T> {
     return asOneCall(async () => {
-      await this.#begin(id, described, { step: currentNode() });
+      const call = await this.open(described);
       const result = await send().catch(async (error) => {
-        await this.handleLLMError(error, id);
+        await call.fail(error);
         throw error;
       });
-      await this.#end(id, usageIn?.(result) ?? { received_bytes: 0 });
+      await call.end({ received_bytes: 0 });
       return result;
     });
+  }
+
+  /** Reserves a call that reaches no callback. */
+  async open(described: Description): Promise<OpenCall> {
+    await modelsHooked;
+    const id = servicesOf(this.#context.client).names.name(12);
+    await this.#begin(id, described, { step: currentNode() });
+    return {
+      end: (usage) => this.#end(id, usage),
+      cut: (usage) => this.#end(id, usage, { cap: this.#calls.get(id)?.cap, isSilent: false }),
+      fail: (error) => this.handleLLMError(error, id),
+    };
   }
 
   /** Charges a call that was not reserved. Then rejects with BUDGET_SPENT if it should not have been sent. */

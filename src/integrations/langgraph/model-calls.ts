@@ -18,7 +18,7 @@ const FILES: Readonly<Record<string, string>> = {
   video: 'video/*',
   file: 'application/pdf',
 };
-const LIMITS = ['max_tokens', 'max_completion_tokens', 'max_output_tokens'];
+const LIMITS = ['ls_max_tokens', 'max_tokens', 'max_completion_tokens', 'max_output_tokens'];
 /** Where providers state why an answer has ended. */
 const ENDINGS = [
   ['finish_reason'],
@@ -30,10 +30,8 @@ const ENDINGS = [
 ];
 const CUT_OFF = /^(length|model_length|max_tokens|max_output_tokens|model_context_window_exceeded)/i;
 const SAMPLE_CHARACTERS = 20_000;
-/** OpenAI's limit for one request. */
-const MAX_EMBEDDED_TOKENS = 300_000;
 
-const firstText = (...values: unknown[]): string | undefined =>
+export const firstText = (...values: unknown[]): string | undefined =>
   values.find((value): value is string => typeof value === 'string' && value !== '');
 
 export function describeCall(
@@ -44,35 +42,40 @@ export function describeCall(
 ): Description {
   const provider = firstText(metadata.ls_provider, parameters._type) ?? 'unknown';
   const setting = (...path: string[]): unknown => valueAt(serialized, 'kwargs', ...path);
-  const blocks = messages.flatMap((message) => message.contentBlocks as readonly object[] as readonly Fields[]);
-  const mediumOf = ({ type }: Fields): string | undefined => FILES[String(type)];
-  const tools: readonly Fields[] = Array.isArray(parameters.tools) ? parameters.tools : [];
-  const parts = [...blocks.filter((block) => !mediumOf(block)), ...tools, parameters.response_format ?? []].flat();
-  const text = parts.map((part) => firstText(valueAt(part, 'text')) ?? JSON.stringify(part)).join('\n');
-  const limit = [metadata.ls_max_tokens, ...LIMITS.map((name) => parameters[name])].map(count).find(Boolean);
+  // Versions before 1.0 have no contentBlocks.
+  const blocks = messages.flatMap((message): readonly object[] => message.contentBlocks ?? [{ text: message.text }]);
   return {
     model: {
       provider: PROVIDERS[provider] ?? provider,
       name: firstText(metadata.ls_model_name, parameters.model, parameters.model_name) ?? provider,
       url: firstText(setting('configuration', 'baseURL'), setting('anthropic_api_url'), setting('base_url')),
     },
-    prompt: {
-      sample: text.slice(0, SAMPLE_CHARACTERS),
-      bytes: Buffer.byteLength(text),
-      messages: Math.max(1, messages.length),
-      files: blocks.filter(mediumOf).map((block) => firstText(block.mimeType, mediumOf(block))!),
-      has_tools: tools.length > 0,
-      provider_tools: tools
-        .map(({ type = 'function' }) => String(type))
-        .filter((type) => !/^(function|custom)$/.test(type)),
-      has_stored_context: Boolean(parameters.previous_response_id),
-      writes_cache: blocks.some((block) => 'cache_control' in block),
-      tier: firstText(parameters.service_tier),
-      speed: firstText(parameters.speed),
-      region: firstText(parameters.inference_geo),
-      // The limit applies to each of `n` answers.
-      max_output_tokens: limit && limit * (count(parameters.n) || 1),
-    },
+    prompt: describePrompt(blocks as Fields[], messages.length, { ...parameters, ls_max_tokens: metadata.ls_max_tokens }),
+  };
+}
+
+export function describePrompt(blocks: readonly Fields[], messages: number, parameters: Fields): Description['prompt'] {
+  const mediumOf = ({ type }: Fields): string | undefined => FILES[String(type)];
+  const tools: readonly Fields[] = Array.isArray(parameters.tools) ? parameters.tools : [];
+  const parts = [...blocks.filter((block) => !mediumOf(block)), ...tools, parameters.response_format ?? []].flat();
+  const text = parts.map((part) => firstText(valueAt(part, 'text')) ?? JSON.stringify(part)).join('\n');
+  const limit = LIMITS.map((name) => count(parameters[name])).find(Boolean);
+  return {
+    sample: text.slice(0, SAMPLE_CHARACTERS),
+    bytes: Buffer.byteLength(text),
+    messages: Math.max(1, messages),
+    files: blocks.filter(mediumOf).map((block) => firstText(block.mimeType, mediumOf(block))!),
+    has_tools: tools.length > 0,
+    provider_tools: tools
+      .map(({ type = 'function' }) => String(type))
+      .filter((type) => !/^(function|custom)$/.test(type)),
+    has_stored_context: Boolean(parameters.previous_response_id),
+    writes_cache: blocks.some((block) => 'cache_control' in block),
+    tier: firstText(parameters.service_tier),
+    speed: firstText(parameters.speed),
+    region: firstText(parameters.inference_geo),
+    // The limit applies to each of `n` answers.
+    max_output_tokens: limit && limit * (count(parameters.n) || 1),
   };
 }
 
@@ -86,24 +89,7 @@ export function describeEmbedding(model: object, texts: readonly string[]): Desc
   });
 }
 
-/** The model and usage of a provider's response. undefined: it is no embedding or answer in the format of OpenAI or Anthropic. */
-export function paidCallIn(response: unknown): { described: Description; usage: ReportedUsage } | undefined {
-  const name = firstText(valueAt(response, 'model'));
-  const used = (...fields: string[]) => fields.map((field) => count(valueAt(response, 'usage', field))).find(Boolean);
-  const output = used('completion_tokens', 'output_tokens') ?? 0;
-  if (name === undefined || (output === 0 && valueAt(response, 'data', '0', 'embedding') === undefined))
-    return undefined;
-  const input = used('prompt_tokens', 'promptTokens', 'input_tokens', 'total_tokens');
-  // The next request is assumed to be as large. A model that OpenAI lacks is priced by its name.
-  const texts = [' the'.repeat(Math.min(input ?? 0, MAX_EMBEDDED_TOKENS))];
-  const { model, prompt } = describeTexts(texts, { provider: 'openai', name });
-  return {
-    described: { model, prompt: { ...prompt, max_output_tokens: Math.max(1, output) } },
-    usage: { input, output, received_bytes: 0 },
-  };
-}
-
-function describeTexts(texts: readonly string[], model: Description['model']): Description {
+export function describeTexts(texts: readonly string[], model: Description['model']): Description {
   const text = texts.join('\n');
   return {
     model,

@@ -5,6 +5,7 @@ import { CallbackManager } from '@langchain/core/callbacks/manager';
 import type { BaseChatModel } from '@langchain/core/language_models/chat_models';
 import type { ChatModelStreamEvent } from '@langchain/core/language_models/event';
 import { ChatModelStream } from '@langchain/core/language_models/stream';
+import { separatingEventIds } from './call-ids.js';
 
 type Request = Parameters<BaseChatModel['_streamChatModelEvents']>;
 
@@ -14,6 +15,8 @@ export function reportingEvents(
   metadata: object | undefined,
   findMeter: () => BaseCallbackHandler | undefined,
 ): BaseChatModel {
+  const separated = separatingEventIds();
+
   async function* events(...request: Request): AsyncGenerator<ChatModelStreamEvent> {
     const meter = findMeter();
     if (meter === undefined) return yield* model._streamChatModelEvents(...request);
@@ -46,7 +49,7 @@ export function reportingEvents(
 
   return new Proxy(model, {
     get(_, name) {
-      if (name === '_streamChatModelEvents') return events;
+      if (name === '_streamChatModelEvents') return (...request: Request) => separated(request[0], events(...request));
       const value = Reflect.get(model, name);
       // The private fields of a subclass exist only on the model itself.
       return typeof value === 'function' ? value.bind(model) : value;

@@ -1,10 +1,12 @@
 // Gives a meter every call of a LangChain model, and the retries within it.
 //
 // Callbacks alone cannot: a call with its own `callbacks` inherits none, and retries are reported to none. So this module
-// wraps the methods with which a call begins, and AsyncCaller, through which the packages of providers send requests.
-// Without a meter they behave as before.
+// wraps the methods with which a call begins, AsyncCaller, through which the packages of providers send requests, and
+// fetch(), for the requests of AsyncCaller that belong to no such call. Without a meter they behave as before.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import type { BaseCallbackHandler } from '@langchain/core/callbacks/base';
 import * as managers from '@langchain/core/callbacks/manager';
 import * as chatModels from '@langchain/core/language_models/chat_models';
@@ -14,6 +16,7 @@ import { ensureConfig, type RunnableConfig } from '@langchain/core/runnables';
 import * as callers from '@langchain/core/utils/async_caller';
 import type { ReportedUsage } from '../ai/remote-contract.js';
 import { separatingCallIds, separatingStreamedIds } from './call-ids.js';
+import { otherCopies } from './core-copies.js';
 import { reportingEvents } from './model-events.js';
 
 export const METER_NAME = 'MusterModelMeter';
@@ -22,8 +25,23 @@ export const METER_NAME = 'MusterModelMeter';
 interface Caller {
   /** Throws if the call must not be sent. */
   findMeter(): BaseCallbackHandler | undefined;
-  /** Sends a request that belongs to no call that has begun here. `sender` is its AsyncCaller. */
-  sendOther(sender: object, send: () => Promise<unknown>): Promise<unknown>;
+  /** For a call of AsyncCaller that belongs to no call of a model. */
+  followOthers(): OtherRequests;
+}
+
+export type Fetch = typeof fetch;
+
+/** If one of these methods rejects, AsyncCaller fails with that error and does not retry. */
+export interface OtherRequests {
+  /** Resolves to undefined if the request is free. */
+  reserve(...request: Parameters<Fetch>): Promise<PaidRequest | undefined>;
+  /** Gets the result of AsyncCaller. */
+  onResult(result: unknown): Promise<void>;
+}
+
+interface PaidRequest {
+  onResponse(response: Response): Promise<Response>;
+  onError(error: unknown): Promise<void>;
 }
 
 /** Follows one call. */
@@ -48,6 +66,8 @@ interface Call {
   watcher?: Watcher;
   /** That of the call whose model makes this one. */
   readonly outer: Watcher | undefined;
+  /** Takes the place of fetch(), which is its first argument. */
+  readonly fetch?: (send: Fetch, ...request: Parameters<Fetch>) => Promise<Response>;
 }
 
 interface Start {
@@ -162,18 +182,54 @@ const throwingRefusal = (method: Method): Method =>
     return managers;
   };
 
+/** `call` passes its argument to AsyncCaller, whose queue may run it in the context of other work. */
+async function sendOthers(others: OtherRequests, request: Request, call: (request: Request) => unknown) {
+  const inContext = AsyncLocalStorage.snapshot();
+  let refusal: { readonly error: unknown } | undefined;
+  const refuse = (error: unknown): never => {
+    refusal ??= { error };
+    throw error;
+  };
+  const fetch: Call['fetch'] = (send, ...given) =>
+    inContext(asOneCall, async () => {
+      if (refusal !== undefined) throw refusal.error;
+      const paid = await others.reserve(...given).catch(refuse);
+      if (paid === undefined) return send(...given);
+      const response = await send(...given).catch(async (error) => {
+        await paid.onError(error).catch(refuse);
+        throw error;
+      });
+      return paid.onResponse(response).catch(refuse);
+    }) as Promise<Response>;
+  const tryOnce: Request = (...given) =>
+    currentCall.run({ outer: undefined, fetch }, request, ...given).catch((error) => {
+      // A provider's client reports a refusal as a lost connection, after which AsyncCaller would retry.
+      if (refusal === undefined) throw error;
+    });
+  const result = await asOneCall(() => call(tryOnce));
+  if (refusal !== undefined) throw refusal.error;
+  await others.onResult(result);
+  return result;
+}
+
+const meteredFetch = (send: Method): Method =>
+  function (...request) {
+    const own = currentCall.getStore()?.fetch;
+    return own === undefined ? send.apply(this, request) : own(send as Fetch, ...(request as Parameters<Fetch>));
+  };
+
 /** For a method of AsyncCaller whose argument at `index` sends the request. */
 const reportingRetries =
   (index: number, findCaller: FindCaller) =>
   (method: Method): Method =>
-    async function sendRequest(...args): Promise<unknown> {
+    async function (...args) {
       const call = currentCall.getStore();
       const caller = call === undefined ? findCaller() : undefined;
+      const request = args[index] as Request;
       if (caller !== undefined)
-        return asOneCall(() => caller.sendOther(this as object, () => sendRequest.apply(this, args)));
+        return sendOthers(caller.followOthers(), request, (own) => method.apply(this, args.with(index, own)));
       const watcher = call?.watcher;
       if (watcher === undefined) return method.apply(this, args);
-      const request = args[index] as Request;
       let failure: { readonly error: unknown } | undefined;
       let refusal: { readonly error: unknown } | undefined;
       const tryOnce: Request = async (...given) => {
@@ -200,8 +256,10 @@ const wrappers = new WeakSet<Method>();
 
 function wrap(owner: object, name: string, wrapper: (method: Method) => Method): void {
   const methods = owner as Record<string, Method>;
-  if (wrappers.has(methods[name]!)) return;
-  methods[name] = wrapper(methods[name]!);
+  const method = methods[name];
+  // Another version of LangChain may lack it.
+  if (method === undefined || wrappers.has(method)) return;
+  methods[name] = wrapper(method);
   wrappers.add(methods[name]);
 }
 
@@ -210,7 +268,9 @@ export const importModule = new Function('name', 'return import(name)') as (name
 
 type Build = readonly [typeof chatModels, typeof textModels, typeof managers, typeof callers];
 
-/** The CommonJS and ES module builds of LangChain have separate classes, and a program may use either. */
+const PATHS = ['language_models/chat_models', 'language_models/llms', 'callbacks/manager', 'utils/async_caller'];
+
+/** The CommonJS and ES module builds of LangChain have separate classes, and a program may use either, of any copy. */
 export async function hookModels(findCaller: FindCaller): Promise<void> {
   const hook = ([{ BaseChatModel }, { BaseLLM }, { CallbackManager }, { AsyncCaller }]: Build): void => {
     wrap(BaseChatModel.prototype, 'generate', (method) => separatingCallIds(meteredGenerate(findCaller)(method)));
@@ -226,10 +286,17 @@ export async function hookModels(findCaller: FindCaller): Promise<void> {
     wrap(AsyncCaller.prototype, 'call', reportingRetries(0, findCaller));
     wrap(AsyncCaller.prototype, 'callWithOptions', reportingRetries(1, findCaller));
   };
+  wrap(globalThis, 'fetch', meteredFetch);
   hook([chatModels, textModels, managers, callers]);
-  const paths = ['language_models/chat_models', 'language_models/llms', 'callbacks/manager', 'utils/async_caller'];
-  const modules = await Promise.allSettled(paths.map(async (path) => importModule(`@langchain/core/${path}`)));
-  const loaded = modules.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
-  // Where that build cannot be imported, as under Jest, the program cannot have imported it either.
-  if (loaded.length === paths.length) hook(loaded as unknown as Build);
+  const hookLoaded = async (load: (path: string) => unknown): Promise<void> => {
+    const modules = await Promise.allSettled(PATHS.map(async (path) => load(path)));
+    const loaded = modules.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
+    // Where a build cannot be loaded, as an ES module under Jest, the program cannot have loaded it either.
+    if (loaded.length === PATHS.length) hook(loaded as unknown as Build);
+  };
+  const others = otherCopies().flatMap((folder) => [
+    hookLoaded((path) => require(join(folder, 'dist', `${path}.cjs`))),
+    hookLoaded((path) => importModule(pathToFileURL(join(folder, 'dist', `${path}.js`)).href)),
+  ]);
+  await Promise.all([hookLoaded((path) => importModule(`@langchain/core/${path}`)), ...others]);
 }

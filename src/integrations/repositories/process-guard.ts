@@ -10,18 +10,34 @@ type Guard = ChildProcessByStdio<Writable, null, null>;
 /** A variable by which the descendants of a program are found after they have left its process group. */
 export const MARK = 'MUSTER_PROGRAM';
 
-// Only Linux has /proc. The search is repeated, since a process may start another before it is killed.
-const KILL_MARKED = `
+// A small image of Linux may lack ps, and other systems lack /proc. The brackets keep grep from finding itself.
+const SEARCHES = {
+  proc: `
+with_mark() { grep -lsF "${MARK}=$1" /proc/[0-9]*/environ | cut -d/ -f3; }
+children() { grep -ls "^PPid:[[:space:]]*$1\\$" /proc/[0-9]*/status | cut -d/ -f3; }`,
+  ps: `
+with_mark() { ps axeww -o pid= -o command= | grep "${MARK}[=]$1" | while read -r pid rest; do echo "$pid"; done; }
+children() { pgrep -P "$1"; }`,
+};
+const SEARCH = process.platform === 'linux' ? 'proc' : 'ps';
+
+// A child that has cleared its environment is found through its parent, which is stopped so that it starts no other.
+const killingMarked = (search: keyof typeof SEARCHES): string => `${SEARCHES[search]}
+kill_tree() {
+  kill -STOP "$1" || return
+  for child in $(children "$1"); do kill_tree "$child"; done
+  kill -KILL "$1"
+}
 marked() {
   for round in 1 2 3 4 5 6 7 8 9 10; do
-    found=$(grep -lsF "${MARK}=$1" /proc/[0-9]*/environ)
+    found=$(with_mark "$1")
     [ -n "$found" ] || break
-    for file in $found; do file=\${file#/proc/}; kill -KILL "\${file%/environ}"; done
+    for pid in $found; do kill_tree "$pid"; done
   done
 }`;
 
 // The shell ignores signals that are sent to a whole session, because it must outlive the programs.
-const script = `${KILL_MARKED}
+const script = `${killingMarked(SEARCH)}
 groups=
 trap '' HUP INT TERM
 without() { for one in $groups; do [ "$one" = "$1" ] || printf ' %s' "$one"; done; }
@@ -32,8 +48,8 @@ while read -r verb group; do
   esac
 done
 for one in $groups; do
-  kill -KILL -"\${one%%:*}"
   [ -z "\${one#*:}" ] || marked "\${one#*:}"
+  kill -KILL -"\${one%%:*}"
 done 2>/dev/null
 `;
 
@@ -50,8 +66,10 @@ export function unguardGroup(pid: number, mark = ''): void {
   guard?.stdin.write(`ended ${pid}:${mark}\n`);
 }
 
-export async function killMarked(mark: string): Promise<void> {
-  await once(spawn('/bin/sh', ['-c', `${KILL_MARKED}\nmarked "$0"`, mark], { stdio: 'ignore', env: {} }), 'exit');
+/** Kills the processes whose MARK is `mark`, and their descendants. */
+export async function killMarked(mark: string, search: keyof typeof SEARCHES = SEARCH): Promise<void> {
+  const command = `${killingMarked(search)}\nmarked "$0"`;
+  await once(spawn('/bin/sh', ['-c', command, mark], { stdio: 'ignore', env: {} }), 'exit');
 }
 
 function startGuard(): Guard {

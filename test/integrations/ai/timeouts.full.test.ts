@@ -116,9 +116,7 @@ describe.each(['workflow', 'handler'] as const)('in a %s', (host) => {
         await offer(crawl);
         const code: Code = async (ai) => {
           const tools = ai.tools({}, { capabilities: [crawl] });
-          // The retry of a handler continues a conversation that it has left only if that has a key.
-          const key = host === 'handler' ? 'research' : undefined;
-          const settings = { model: ai.model(model, { optional: true, key }), tools, abortSignal: signal() };
+          const settings = { model: ai.model(model, { optional: true }), tools, abortSignal: signal() };
           return text(settings).catch(onError);
         };
         return [await result(await run(code)), model.calls.length];

@@ -1,5 +1,8 @@
 // Jest loads only LangChain's CommonJS build, so a program in a child process checks the other one against dist.
 import { execFile } from 'node:child_process';
+import { cp, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { root } from '../../support/muster-program.js';
 
@@ -22,4 +25,23 @@ const PROGRAM = `
 it('charges the first call of a model that a program imports as an ES module', async () => {
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', PROGRAM], { cwd: root });
   expect(JSON.parse(stdout).tokens).toBeGreaterThan(0);
+});
+
+it('charges a model whose package has its own copy of @langchain/core', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'muster-copies-'));
+  try {
+    const models = join(folder, 'app/node_modules/models');
+    const filter = (file: string) => !/\.(map|c?ts)$/.test(file);
+    const core = 'node_modules/@langchain/core';
+    await cp(join(root, core), join(models, core), { recursive: true, filter });
+    await writeFile(join(models, 'index.mjs'), "export * from '@langchain/core/utils/testing';");
+    await symlink(join(root, 'node_modules'), join(folder, 'node_modules'));
+    await symlink(root, join(folder, 'app/node_modules/muster'));
+    const program = PROGRAM.replace('@langchain/core/utils/testing', 'models/index.mjs');
+    const cwd = join(folder, 'app');
+    const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { cwd });
+    expect(JSON.parse(stdout).tokens).toBeGreaterThan(0);
+  } finally {
+    await rm(folder, { recursive: true });
+  }
 });

@@ -1,4 +1,8 @@
 // Every public method of LangChain's model classes is charged, or makes no request. A new method fails until it is listed.
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { json } from 'node:stream/consumers';
 import { Embeddings } from '@langchain/core/embeddings';
 import { BaseChatModel } from '@langchain/core/language_models/chat_models';
 import { BaseLLM } from '@langchain/core/language_models/llms';
@@ -38,7 +42,7 @@ class Chat extends BaseChatModel {
 
   override async *_streamResponseChunks() {
     requests++;
-    const tool_call_chunks = [{ id: 'call', index: 0, name: 'extract', args: '{}' }];
+    const tool_call_chunks = [{ id: 'call', index: 1, name: 'extract', args: '{}' }];
     yield new ChatGenerationChunk({ text: 'Yes', message: new AIMessageChunk({ content: 'Yes', tool_call_chunks }) });
     if (this.#failure !== undefined) throw this.#failure;
     yield new ChatGenerationChunk({ text: '', message: new AIMessageChunk({ content: '', usage_metadata }) });
@@ -59,14 +63,58 @@ class Text extends BaseLLM {
   }
 }
 
+const TEXT_EVENT = { model: 'gpt-4o', choices: [{ delta: { content: 'Yes' } }] };
+const OPENAI_USAGE = { prompt_tokens: 500, completion_tokens: 100 };
+const STREAMS = {
+  'chat/completions': [TEXT_EVENT, { model: 'gpt-4o', choices: [], usage: OPENAI_USAGE }],
+  responses: [
+    { type: 'response.output_text.delta', delta: 'Yes' },
+    { type: 'response.completed', response: { model: 'gpt-4o', usage: { input_tokens: 500, output_tokens: 100 } } },
+  ],
+  messages: [
+    { type: 'message_start', message: { usage: { input_tokens: 100, cache_read_input_tokens: 400, output_tokens: 1 } } },
+    { type: 'message_delta', delta: {}, usage: { output_tokens: 100 } },
+  ],
+  'unreported/completions': [TEXT_EVENT],
+  'endless/completions': [TEXT_EVENT],
+};
+const ANSWERS: Record<string, object> = {
+  embeddings: { model: 'text-embedding-3-small', data: [{ embedding: [1] }], usage: { prompt_tokens: 600 } },
+  'chat/completions': { model: 'gpt-4o', choices: [], usage: OPENAI_USAGE },
+};
+
+const provider = createServer(async (request, response) => {
+  const { stream } = Object(await json(request));
+  const path = request.url!.slice(1);
+  requests++;
+  if (path === 'refusing/embeddings') return void response.writeHead(400).end('{}');
+  if (!stream) return void response.end(JSON.stringify(ANSWERS[path] ?? {}));
+  response.setHeader('content-type', 'text/event-stream');
+  for (const event of STREAMS[path as keyof typeof STREAMS]) response.write(`data: ${JSON.stringify(event)}\n\n`);
+  if (path !== 'endless/completions') response.end('data: [DONE]\n\n');
+});
+
+/** A provider's client reports whatever fetch() throws as a lost connection. */
+const post = (path: string, body: object): Promise<Response> =>
+  fetch(`http://127.0.0.1:${(provider.address() as AddressInfo).port}/${path}`, {
+    method: 'POST',
+    body: JSON.stringify(body),
+  }).catch((cause) => Promise.reject(new Error('Connection error', { cause })));
+
+const completionWithRetry = (path: string, stream = false): Promise<Response> =>
+  new AsyncCaller({}).call(post, path, {
+    model: 'gpt-4o',
+    messages: [{ role: 'user', content: 'Hi' }],
+    max_tokens: 500,
+    stream,
+  });
+
 class Vectors extends Embeddings {
   readonly model = 'text-embedding-3-small';
 
-  async embedDocuments(texts: string[]): Promise<number[][]> {
-    const { data } = await this.caller.callWithOptions({}, async () => {
-      requests++;
-      return { model: this.model, data: texts.map(() => ({ embedding: [1] })), usage: { prompt_tokens: 600 } };
-    });
+  async embedDocuments(input: string[]): Promise<number[][]> {
+    const response = await this.caller.callWithOptions({}, post, 'embeddings', { model: this.model, input });
+    const { data } = (await response.json()) as { data: { embedding: number[] }[] };
     return data.map(({ embedding }) => embedding);
   }
 
@@ -127,12 +175,16 @@ let stage: Stage;
 let code: () => PromiseLike<unknown>;
 
 beforeAll(async () => {
+  await once(provider.listen(0, '127.0.0.1'), 'listening');
   stage = await Stage.open();
-  const once = { retry: { max_attempts: 1 }, breaker: false } as const;
+  const single = { retry: { max_attempts: 1 }, breaker: false } as const;
   const ask = async () => ({ log: [JSON.stringify(await code()) ?? ''] });
-  await stage.start(capability('handler', once).handle(ask), graphCapability('graph', parallel({ ask }), once));
+  await stage.start(capability('handler', single).handle(ask), graphCapability('graph', parallel({ ask }), single));
 });
-afterAll(() => stage.close());
+afterAll(async () => {
+  provider.close().closeAllConnections();
+  await stage.close();
+});
 
 async function run(given: typeof code, tokens: number, place = 'handler') {
   code = given;
@@ -178,26 +230,41 @@ it('an embedding model that is not wrapped has its price', async () => {
   expect((await stage.client.budgets.get(task))?.spent.usd).toBeCloseTo((1200 * 0.02) / 1e6, 9);
 });
 
-it('a budget stops embedding models that are new for each call, or that send their batches together', async () => {
-  const each = async () => {
-    for (let n = 0; n < 10; n++) await new Vectors({}).embedQuery('Hi');
-  };
-  const model = new Vectors({});
-  const together = () => Promise.all(Array.from({ length: 10 }, () => model.embedQuery('Hi')));
-  expect(await run(each, 1000)).toMatchObject({ error: 'BUDGET_SPENT', requests: 3, tokens: 1800 });
-  expect(await run(together, 1000)).toMatchObject({ error: 'BUDGET_SPENT', requests: 1, tokens: 600 });
+it('a budget stops new embedding models that send their requests together', async () => {
+  const text = ' word'.repeat(500);
+  const embed = () => Promise.all(Array.from({ length: 10 }, () => new Vectors({}).embedQuery(text)));
+  expect(await run(embed, 1000)).toMatchObject({ error: 'BUDGET_SPENT', requests: 1, tokens: 600 });
 });
 
-it("a chat model's low-level request is charged, and is not sent beyond the budget", async () => {
-  const caller = new AsyncCaller({});
-  const completionWithRetry = () =>
-    caller.call(async () => {
-      requests++;
-      return { model: 'gpt-4o', choices: [], usage: { prompt_tokens: 500, completion_tokens: 100 } };
-    });
-  const twice = () => completionWithRetry().then(completionWithRetry);
-  expect(await run(twice, 100_000)).toMatchObject({ requests: 2, tokens: 1200 });
-  expect(await run(twice, 1000)).toMatchObject({ error: 'BUDGET_SPENT', requests: 1, tokens: 600 });
+describe("a chat model's low-level request", () => {
+  const cases = [
+    ['chat/completions', false],
+    ['chat/completions', true],
+    ['responses', true],
+    ['messages', true],
+  ] as const;
+  it.each(cases)('to %s, with stream: %s, is charged, and is not sent beyond the budget', async (path, stream) => {
+    const ask = async () => (await completionWithRetry(path, stream)).text();
+    const output = { log: [expect.stringContaining('usage')] };
+    expect(await run(ask, 100_000)).toMatchObject({ output, requests: 1, tokens: 600 });
+    expect(await run(ask, 1)).toMatchObject({ error: 'BUDGET_SPENT', requests: 0 });
+  });
+
+  it.each([
+    ['reports no usage', async () => (await completionWithRetry('unreported/completions', true)).text()],
+    ['is cancelled', async () => (await completionWithRetry('endless/completions', true)).body!.cancel()],
+  ])('is charged an estimate if its stream %s', async (_, ask) => {
+    expect(await run(ask, 100_000)).toMatchObject({ error: undefined, tokens: expect.any(Number) });
+  });
+
+  it('is charged afterwards if its client does not use fetch()', async () => {
+    const caller = new AsyncCaller({});
+    const ask = async () => [
+      await caller.call(async () => ANSWERS['chat/completions']),
+      await read(caller.call(async () => ReadableStream.from(STREAMS['chat/completions']))),
+    ];
+    expect(await run(ask, 100_000)).toMatchObject({ error: undefined, tokens: 1200 });
+  });
 });
 
 it('a wrapped embedding model is charged only its estimate', async () => {
@@ -205,17 +272,25 @@ it('a wrapped embedding model is charged only its estimate', async () => {
   expect(tokens).toBeLessThan(600);
 });
 
-it("other requests through LangChain's AsyncCaller are free", async () => {
-  const load = () => new AsyncCaller({}).call(async () => ({ model: 'T', data: [{ price: 1 }] }));
-  expect(await run(load, 1)).toMatchObject({ error: undefined, tokens: undefined });
+it.each<[string, () => Promise<unknown>]>([
+  ['a function', async () => ({ model: 'T', data: [{ price: 1 }] })],
+  ['a count of tokens', () => post('messages/count_tokens', { model: 'gpt-4o', messages: [] })],
+  ['a message to a person', () => post('messages', { to: 'ann', input: 'Hi' })],
+])("%s in LangChain's AsyncCaller is free", async (_, request) => {
+  expect(await run(() => new AsyncCaller({}).call(request), 1)).toMatchObject({ error: undefined, tokens: undefined });
 });
 
-it("stream() in a node replaces a tool call's id that the conversation has used", async () => {
+it('a request that the provider refuses is free', async () => {
+  const embed = () => new AsyncCaller({}).call(post, 'refusing/embeddings', { model: 'gpt-4o', input: 'Hi' });
+  expect(await run(embed, 1000)).toMatchObject({ error: undefined, requests: 1, tokens: undefined });
+});
+
+it.each<[string, (prompt: AIMessage[]) => PromiseLike<AIMessage | AIMessageChunk>]>([
+  ['stream', async (prompt) => (await Array.fromAsync(await new Chat().stream(prompt))).reduce((a, b) => a.concat(b))],
+  ['streamEvents', (prompt) => new Chat().streamEvents(prompt)],
+])("%s() in a node replaces a tool call's id that the conversation has used", async (_, ask) => {
   const earlier = new AIMessage({ content: '', tool_calls: [{ id: 'call', name: 'extract', args: {} }] });
-  const idAfter = async (prompt: AIMessage[]) => {
-    const chunks = await Array.fromAsync(await new Chat().stream(prompt));
-    return chunks.reduce((whole, chunk) => whole.concat(chunk)).tool_calls![0]!.id;
-  };
+  const idAfter = async (prompt: AIMessage[]) => (await ask(prompt)).tool_calls![0]!.id;
   const { output } = await run(async () => [await idAfter([]), await idAfter([earlier])], 100_000, 'graph');
   expect(JSON.parse(Object(output).log[0])).toEqual(['call', expect.stringMatching(/^call.+/)]);
 });

@@ -1,6 +1,8 @@
-// What somebody outside the fleet learns of an error. Its message may quote a query, a host or another customer's data.
+// What somebody outside the fleet learns of an error or a step. A message may quote a query, a host or another customer's
+// data, and a step may hold the answer of a model before the code has checked or masked it.
 //
 // Invariant: an outsider gets the code of an error, and its message only if the code or the message is meant for callers.
+// It gets no result of a step's code.
 import { PUBLIC_CODE } from '../../../base/errors/record.js';
 import { isRecord } from '../../../base/is-record.js';
 import { mapValues } from '../../../base/objects.js';
@@ -46,6 +48,11 @@ const ERRORS: ReadonlySet<string> = new Set(['error', 'last_error', 'errorText']
 /** What agents note about their own code. */
 const NOTES: ReadonlySet<string> = new Set(['tool_errors', 'warnings', 'logs']);
 
+const RESULTS: ReadonlySet<string> = new Set(['output', 'output_blob', 'types']);
+
+/** The entry of a history for code that has ended, or that waits for its position. */
+const isOfCode = (record: Record<string, unknown>): boolean => (record.for ?? record.kind) === 'step';
+
 const isErrorChunk = (data: unknown): boolean =>
   isRecord(data) && 'errorText' in data && /^(tool-\w+-)?error$/.test(String(data.type));
 
@@ -64,6 +71,7 @@ export function withPublicErrors<T>(value: T): T {
   const { code, message, fingerprint } = value;
   const isGroup = typeof code === 'string' && typeof fingerprint === 'string' && message !== undefined;
   const shown = mapValues(value, (inner, name) => {
+    if (RESULTS.has(name) && isOfCode(value)) return undefined;
     if (PAYLOADS.has(name) && !(name === 'data' && isErrorChunk(inner))) return inner;
     // A step's record of the exception itself.
     if (name === 'thrown') return undefined;

@@ -10,7 +10,7 @@ import type { Clock } from '../../../base/time/clock.js';
 import type { Values } from '../../data/values/values.js';
 import type { Emitter } from '../../emitter.js';
 import { LeaseLost } from '../../queue/task/errors.js';
-import { MAX_CALLS } from '../../queue/task/rules/reserved-keys.js';
+import { CALL, MAX_CALLS } from '../../queue/task/rules/reserved-keys.js';
 import type { EffectStore, OnceAnswer } from '../../tasks/effects/store.js';
 import { decodeValue, encodeEffect, type Stored } from '../../workflows/engine/values.js';
 import type { SavedFiles } from '../../workflows/histories/saved-files.js';
@@ -141,6 +141,8 @@ export class Effects {
     const max = await this.#throughOutages(() => values.maxInStore());
     if (max !== undefined && !exceeds(result, max))
       return BLOB + JSON.stringify(await this.#throughOutages(() => values.put(root, result)));
+    // A library's record, such as a model's answer, may be as large as the result of the step that it precedes.
+    if (key.startsWith(CALL) && !exceeds(result, await this.#throughOutages(() => values.maxBytes()))) return result;
     // The effect has run, so a result that fits only as plain JSON is recorded in that form rather than rejected.
     const plain = result.startsWith(TYPED) && jsonLoss(value) === undefined ? JSON.stringify(value) : result;
     if (!exceeds(plain, MAX_BYTES)) return plain;

@@ -29,6 +29,10 @@ export function parseAiStep(name: string): AiStep | undefined {
   return { kind: kind as AiStep['kind'], conversation, round: Number(round), call: Number(call) };
 }
 
+/** For the step which records that the caller's signal has stopped a loop during its tools. */
+export const roundOfAbort = (name: string): Round | undefined =>
+  name.startsWith('abort ') ? parseAiStep(name.replace('abort', 'tool')) : undefined;
+
 /**
  * 'model 1.2' -> 'model call 2', 'tool search 1.2/1' -> 'tool: search'. Other names are unchanged. `label`: that of the
  * step, which replaces the number of its conversation.
