@@ -201,17 +201,6 @@ def test_a_gathered_subgraph_finishes_beside_one_that_stops(muster_world: World,
         assert (muster_world.result(task), did) == ({"log": []}, ["pay"])
 
 
-def test_the_fixture_restarts_a_node_after_a_short_wait(muster_world: World) -> None:
-    def asks(state: Any) -> None:
-        did.append("before")
-        ask_sync("pay", {})
-        did.append("after")
-
-    with deployed(parallel(asks=asks)):
-        muster_world.result(muster_world.client.submit("graph", {"log": []}))
-    assert did == ["before", "pay", "before", "after"]
-
-
 def test_a_function_that_cannot_take_the_input_is_the_context_itself(muster_world: World) -> None:
     def price(item: str, count: int) -> str:
         return f"{count} {item}"
@@ -322,6 +311,31 @@ def test_nodes_finish_beside_a_spent_budget(muster_world: World, style: str, whe
         muster_world.until(lambda: client.task(task)["status"] in ("dead", "suspended"))
         httpx.post(f"{muster_world.url}/api/v1/budgets/{task}/raise", json=LARGER_BUDGET).raise_for_status()
         assert (muster_world.result(task), did) == ({"log": ["Hi", "Hi"]}, ["pay"])
+
+
+def test_a_node_that_waits_in_ask_does_not_restart(muster_world: World) -> None:
+    def asks(state: Any) -> Any:
+        pay()
+        return {"log": [ask_sync("quote", len(did))]}
+
+    with deployed(parallel(asks=asks)):
+        task = muster_world.client.submit("graph", {"log": []})
+        muster_world.until(lambda: muster_world.client.task(task)["status"] == "suspended")
+        muster_world.fake("quote", 7)
+        assert (muster_world.result(task), did) == ({"log": [7]}, ["pay"])
+
+
+def test_a_node_that_waits_for_a_larger_budget_does_not_restart(muster_world: World) -> None:
+    async def calls(state: Any) -> Any:
+        pay()
+        return {"log": [(await Provider().ainvoke("Hello")).text]}
+
+    with deployed(parallel(first=calls, second=calls)):
+        client = muster_world.client
+        task = client.submit("graph", {"log": []}, budget={"tokens": 1}, on_budget_spent="ask")
+        muster_world.until(lambda: client.task(task)["status"] == "suspended")
+        httpx.post(f"{muster_world.url}/api/v1/budgets/{task}/raise", json=LARGER_BUDGET).raise_for_status()
+        assert (muster_world.result(task), did) == ({"log": ["Hi", "Hi"]}, ["pay", "pay"])
 
 
 class Router(Provider):

@@ -5,7 +5,7 @@ import inspect
 import threading
 from collections.abc import AsyncIterator, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from contextvars import Context as Variables
 from dataclasses import replace
 from datetime import timedelta
@@ -34,7 +34,7 @@ from pydantic_ai.realtime import RealtimeModel
 from pydantic_ai.transcription import TestTranscriptionModel, TranscriptionResult
 from pydantic_ai.usage import RequestUsage
 
-from muster import Agent, Context, Retry, TaskFailed
+from muster import Agent, Context, Flow, Retry, TaskFailed
 from muster.langgraph import MeteredEmbeddings
 from muster.pydantic_ai import MusterDurability
 from muster.testing import World
@@ -363,6 +363,72 @@ def test_a_batched_run_is_charged_the_rates_of_batches(run: Any, is_durable: boo
     usd = (500 * 1.25 + 100 * 10) / 2e6
     assert run(lambda _: batched.run("Hi"), budget={"usd": 1}) == (1, {"tokens": 600, "usd": usd})
     assert run(lambda _: batched.run("Hi"), budget={"tokens": 1})[0] == 0
+
+
+@pytest.mark.parametrize("is_durable", [False, True])
+def test_pending_batched_requests_hold_their_reservations(muster_world: World, is_durable: bool) -> None:
+    # No batch fills, and none is submitted by a timer.
+    batching = BatchModelRequests(max_requests=3, max_wait=None, poll_interval=timedelta(seconds=30))
+    capabilities: Any = [batching, MusterDurability()] if is_durable else [batching]
+    model = Scripted(answer, model_name="gpt-5", settings={"max_tokens": 590})
+    batched = ai.Agent(model, name="batched", capabilities=capabilities)
+
+    async def ask() -> list[str]:
+        answers = await asyncio.gather(*(batched.run(f"Hi {n}") for n in range(3)), return_exceptions=True)
+        return sorted(type(each).__name__ for each in answers)
+
+    async def in_workflow(flow: Flow) -> list[str]:
+        return await ask()
+
+    worker = Agent("batcher")
+    worker.workflow("ask")(in_workflow) if is_durable else worker.capability(ask)
+    requests.clear()
+    muster_world.start(worker)
+    task = muster_world.client.submit("ask", budget={"tokens": 1500}, retry=Retry(max_attempts=1))
+    muster_world.until(lambda: len(requests) >= 2)
+    muster_world.advance(timedelta(minutes=5))
+    with suppress(TaskFailed):
+        muster_world.result(task)
+    assert (len(requests), muster_world.client.task(task)["cost"]["tokens"]) == (2, 1200)
+
+
+async def overspends(context: Context) -> None:
+    for tokens in (1000, 200):
+        await context.spend(tokens=tokens)
+
+
+async def reserves(context: Context) -> None:
+    async with context.reserve(tokens=1200) as reservation:
+        await reservation.settle(tokens=1200)
+
+
+def long_answer(_: Any, info: Any) -> ModelResponse:
+    return replace(answer(), finish_reason="length" if info.model_settings["max_tokens"] < 1000 else "stop")
+
+
+STOPPED_BY_BUDGET: dict[str, Callable[[Context], Any]] = {
+    "spend": overspends,
+    "reserve": reserves,
+    "concurrent calls": lambda _: asyncio.gather(*(ai.Agent(scripted).run("Hi " * 2000) for _ in range(2))),
+    "threads": lambda _: asyncio.gather(*(asyncio.to_thread(Chat().invoke, "Hi " * 2000) for _ in range(2))),
+    "beside a wait": lambda context: asyncio.gather(context.sleep("pause", 60), reserves(context)),
+    "cut off": lambda _: ai.Agent(Scripted(long_answer)).run("Hi"),
+}
+
+
+@pytest.mark.parametrize("code", STOPPED_BY_BUDGET.values(), ids=STOPPED_BY_BUDGET.keys())
+def test_a_handler_that_waits_for_a_larger_budget_does_not_restart(muster_world: World, code: Any) -> None:
+    starts: list[Context] = []
+    codes.append(lambda context: starts.append(context) or code(context))  # type: ignore[func-returns-value]
+    muster_world.start(agent)
+    client = muster_world.client
+    task = client.submit("pay", budget={"tokens": 900}, on_budget_spent="ask")
+    muster_world.approval(task)
+    muster_world.until(lambda: client.task(task)["status"] == "suspended")
+    raised = {"limits": {"tokens": 100_000}}
+    httpx.post(f"{muster_world.url}/api/v1/budgets/{task}/raise", json=raised, trust_env=False).raise_for_status()
+    muster_world.result(task)
+    assert (len(starts), client.task(task)["cost"]["tokens"]) == (1, 1200)
 
 
 def test_a_model_that_calls_one_of_another_kind_pays_for_both(run: Any) -> None:

@@ -52,17 +52,31 @@ const described = z.strictObject({
   }),
 });
 
-export const begin = described.extend({
+/** The fields of each request that a budget may suspend. */
+export const suspensionTerms = {
   may_suspend: z.boolean().default(true).meta({ description: 'False while other steps may be running.' }),
+  resident: z.boolean().optional().meta({ description: 'True if the agent keeps the handler in memory meanwhile.' }),
+};
+
+/** The fields of its response. */
+export const deferral = {
+  would_suspend: z
+    .boolean()
+    .optional()
+    .meta({ description: 'Let the other steps finish, and then set `may_suspend`.' }),
+  resident: z.boolean().optional().meta({
+    description: 'The task is suspended. Keep the handler waiting, resume the task, and repeat the request.',
+  }),
+};
+
+export const begin = described.extend({
+  ...suspensionTerms,
   default_output_tokens: limit.meta({ description: 'From the end of a try whose limit the provider rejected.' }),
   wait_seconds: z.number().min(0).max(55).default(30).meta({ description: 'How long to wait for other reservations.' }),
 });
 
 export const begun = z.strictObject({
-  would_suspend: z
-    .boolean()
-    .optional()
-    .meta({ description: 'Let the other steps finish, and then set `may_suspend`.' }),
+  ...deferral,
   granted: z.boolean().meta({ description: 'If false, do not call the model: repeat the request.' }),
   paused_seconds: z
     .number()

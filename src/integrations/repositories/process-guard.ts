@@ -8,7 +8,7 @@ import type { Writable } from 'node:stream';
 type Guard = ChildProcessByStdio<Writable, null, null>;
 
 /** A variable by which the descendants of a program are found after they have left its process group. */
-export const MARK = 'MUSTER_PROGRAM';
+export const MARK = 'MUSTER_PROCESS_MARK';
 
 // A small image of Linux may lack ps, and other systems lack /proc. The brackets keep grep from finding itself.
 const SEARCHES = {

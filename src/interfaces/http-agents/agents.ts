@@ -44,7 +44,7 @@ import type { OutcomeOptions, RecentOutcome } from '../../core/worker/outcomes/c
 import { readOutcomes } from '../../core/worker/outcomes/read.js';
 import { type HandoffAsked, Handoffs } from '../../modules/collaboration/handoffs/client.js';
 import { type AttemptTask, AttemptTasks } from './attempt-tasks.js';
-import { type HttpAttempt, HttpBudgets, type HttpReservation, type HttpUsage } from './budget.js';
+import { type HttpAttempt, HttpBudgets, type HttpReservation, type HttpUsage, type Remaining, type SuspensionTerms } from './budget.js';
 import { type ClaimRequest, HttpClaims } from './claims.js';
 import { HeldDeliveries } from './held-deliveries.js';
 import { type HttpLockOptions, HttpLocks, type LockingAttempt, type ReleaseOptions } from './locks.js';
@@ -326,9 +326,9 @@ export class HttpAgents {
    * Reports the task's usage, and resolves to its remaining budget. Rejects with BUDGET_SPENT, or with LEASE_LOST if the
    * attempt has ended. The usage is recorded in both cases.
    */
-  async spend(attempt: AttemptRef, usage: HttpUsage, key?: string): Promise<Amounts> {
+  async spend(attempt: AttemptRef, usage: HttpUsage, key?: string, terms: SuspensionTerms = {}): Promise<Remaining> {
     const report = await this.#budgets.record(await this.ran(attempt), attempt.token, usage, key);
-    return this.#budgets.enforce(await this.running(attempt), report);
+    return this.#budgets.enforce(await this.running(attempt), report, terms);
   }
 
   /** See HttpBudgets.reserve. Rejects with LEASE_LOST too. */

@@ -21,6 +21,14 @@ export interface HttpAttempt extends LockingAttempt, AttemptTask {
   settle(this: void, end: AttemptEnd): Promise<void>;
 }
 
+/** What the agent permits if a budget asks for more. */
+export interface SuspensionTerms {
+  /** Only the agent can wait for its other steps, so it sends false until it has. */
+  readonly may_suspend?: boolean | undefined;
+  /** The agent keeps the handler in memory. */
+  readonly resident?: boolean | undefined;
+}
+
 export interface HttpReservation {
   /** Names the reservation within its attempt. */
   readonly key: string;
@@ -28,15 +36,31 @@ export interface HttpReservation {
   /** For a model call: it reserves `most`, or else the rest of the budget. `estimate` is charged if it never reports. */
   readonly call?: { readonly most: Amounts; readonly estimate: HttpUsage };
   readonly waitMs: number;
-  /** Called before the task is suspended for a larger budget. It may reject instead. */
-  readonly drain?: () => Promise<void>;
+  readonly terms: SuspensionTerms;
+  /** See HttpPayer. */
+  readonly outlastsAttempt?: boolean | undefined;
 }
 
-export class WouldSuspend extends Error {}
+/** Tells the agent how to wait for a larger budget, before it repeats its request. */
+export type Deferral = { readonly would_suspend: true } | { readonly resident: true };
 
-/** Only the agent can wait for its other steps. Until it has, a reservation rejects with WouldSuspend. */
-export const drainFor = (maySuspend: boolean): HttpReservation['drain'] =>
-  maySuspend ? undefined : () => Promise.reject(new WouldSuspend());
+class Deferred extends Error {
+  readonly deferral: Deferral;
+
+  constructor(deferral: Deferral) {
+    super('The request must wait for a larger budget');
+    this.deferral = deferral;
+  }
+}
+
+/** Throws any other error. */
+export function deferralIn(error: unknown): Deferral {
+  if (error instanceof Deferred) return error.deferral;
+  throw error;
+}
+
+const drainFor = ({ may_suspend = true }: SuspensionTerms) =>
+  may_suspend ? undefined : () => Promise.reject(new Deferred({ would_suspend: true }));
 
 export interface HttpUsage {
   readonly used: Amounts;
@@ -53,15 +77,20 @@ interface Report {
   readonly budgets: readonly StoredBudget[];
 }
 
+export type Remaining = { readonly left: Amounts } & Partial<Deferral>;
+
 const rootOf = (task: Task): string => task.root ?? task.run;
 
 /** The attempt or request to which reservations belong. */
 export interface HttpPayer {
   readonly spender: Spender;
   readonly token: number;
+  /** The key names the reservation within the task, and a later attempt may settle it. */
+  readonly outlastsAttempt?: boolean | undefined;
 }
 
-const reservationId = ({ spender, token }: HttpPayer, key: string): string => `${spender.task}:${token}:${key}`;
+const reservationId = ({ spender, token, outlastsAttempt }: HttpPayer, key: string): string =>
+  `${spender.task}:${outlastsAttempt ? 'any' : token}:${key}`;
 const chargeId = ({ token }: HttpPayer, key: string): string => `${token}:reserved:${key}`;
 const spenderFor = ({ spender }: HttpPayer, { model, step }: HttpUsage): Spender => ({
   ...spender,
@@ -100,7 +129,7 @@ export class HttpBudgets {
   }
 
   /** Resolves to the budget that remains after a report. Rejects with BUDGET_SPENT or SUSPENDED. */
-  async enforce(attempt: HttpAttempt, { id, step, budgets }: Report): Promise<Amounts> {
+  async enforce(attempt: HttpAttempt, { id, step, budgets }: Report, terms: SuspensionTerms): Promise<Remaining> {
     const { task, token } = attempt;
     // Stores the first report that finds the budget spent. A repeated request has the same id.
     const sawBudgetSpent = async ({ round, tenant }: StoredBudget): Promise<boolean> => {
@@ -108,19 +137,28 @@ export class HttpBudgets {
       const first = await this.#instance.ports.tasks.once(task.id, token, key, JSON.stringify(id));
       return first.outcome === 'kept' && first.result !== JSON.stringify(id);
     };
-    const stop = await budgetPolicyFor(this.#instance, attempt).afterReport(budgets, sawBudgetSpent);
-    if (stop !== undefined) throw await this.#stopWith(attempt, stop);
-    return leftOf(tightest(budgets));
+    const left = leftOf(tightest(budgets));
+    try {
+      const stop = await budgetPolicyFor(this.#instance, attempt, drainFor(terms)).afterReport(budgets, sawBudgetSpent);
+      if (stop !== undefined) throw await this.#stopWith(attempt, stop, terms);
+      return { left };
+    } catch (error) {
+      return { left, ...deferralIn(error) };
+    }
   }
 
-  /** Resolves to false if other reservations are still in the way. Rejects with BUDGET_SPENT or SUSPENDED. */
+  /**
+   * Resolves to false if other reservations are still in the way. Rejects with BUDGET_SPENT, SUSPENDED, or an error for
+   * deferralIn().
+   */
   async reserve(attempt: HttpAttempt, request: HttpReservation, signal?: AbortSignal): Promise<boolean> {
     const { task, token, holder } = attempt;
-    const { estimate, ...wanted } = this.#wanted({ spender: spenderOf(task), token }, request);
+    const { terms, outlastsAttempt } = request;
+    const { estimate, ...wanted } = this.#wanted({ spender: spenderOf(task), token, outlastsAttempt }, request);
     const ifLost = request.call !== undefined ? { estimate } : { estimate, ifInterrupted: task.attempt };
-    const policy = budgetPolicyFor(this.#instance, attempt, request.drain);
-    const answer = await policy.reserve({ ...wanted, ...ifLost, holder, signal });
-    if ('stop' in answer) throw await this.#stopWith(attempt, answer.stop);
+    const policy = budgetPolicyFor(this.#instance, attempt, drainFor(terms));
+    const answer = await policy.reserve({ ...wanted, ...ifLost, outlastsAttempt, holder, signal });
+    if ('stop' in answer) throw await this.#stopWith(attempt, answer.stop, terms);
     return 'granted' in answer;
   }
 
@@ -166,8 +204,12 @@ export class HttpBudgets {
   }
 
   /** Resolves to the error for the agent. */
-  async #stopWith({ task, settle }: HttpAttempt, stop: BudgetStop): Promise<Error> {
+  async #stopWith({ task, settle }: HttpAttempt, stop: BudgetStop, { resident }: SuspensionTerms): Promise<Error> {
     if (stop instanceof Error) return stop;
+    if (resident) {
+      await settle({ ...stop, resident, keepsLocks: true });
+      return new Deferred({ resident });
+    }
     const history = await this.#instance.ports.workflows.find(task.id);
     await settle({ ...stop, keepsLocks: history !== undefined && history.isHidden !== true });
     const { root } = stop.for.map(readBudgetTarget).find(Boolean)!;

@@ -16,7 +16,7 @@ import type { CallOutcome } from '../../integrations/ai/models/contract.js';
 import { loweredCap } from '../../integrations/ai/output-limit.js';
 import type { Begin, Begun, End, Ended } from '../../integrations/ai/remote-contract.js';
 import { type AttemptRef, httpAgentsOf } from './agents.js';
-import { drainFor, HttpBudgets, type HttpPayer, type HttpReservation, WouldSuspend } from './budget.js';
+import { deferralIn, HttpBudgets, type HttpPayer, type HttpReservation } from './budget.js';
 
 /** The attempt or request that makes a call. */
 interface Caller extends HttpPayer {
@@ -26,14 +26,15 @@ interface Caller extends HttpPayer {
 }
 
 /** Only a running attempt may begin a call. Rejects with LEASE_LOST. */
-export async function callingAttempt(instance: Instance, attempt: AttemptRef, begins: boolean): Promise<Caller> {
+export async function callingAttempt(instance: Instance, attempt: AttemptRef, begins: boolean, outlastsAttempt?: boolean): Promise<Caller> {
   const agents = httpAgentsOf(instance);
   const task = begins ? (await agents.running(attempt)).task : await agents.ran(attempt);
   return {
     task: task.id,
     spender: spenderOf(task),
     token: attempt.token,
-    reserve: (...given) => agents.reserve(attempt, ...given),
+    outlastsAttempt,
+    reserve: (request, signal) => agents.reserve(attempt, { ...request, outlastsAttempt }, signal),
   };
 }
 
@@ -62,15 +63,13 @@ export async function beginCall(
   const quote = meter.quote(tightest(await findBudgets(budgets, spender)));
   const { fit, amounts, most, cap, uncapped } = quote;
   const estimate = { used: meter.costIfLost(quote), model: nameOf(modelOf(call)) };
-  const drain = drainFor(call.may_suspend);
   let isGranted = false;
   try {
     const waitMs = call.wait_seconds * 1000;
-    isGranted = await caller.reserve({ key: call.key, amounts, call: { most, estimate }, waitMs, drain }, signal);
+    isGranted = await caller.reserve({ key: call.key, amounts, call: { most, estimate }, waitMs, terms: call }, signal);
   } catch (error) {
-    if (error instanceof WouldSuspend) return { granted: false, would_suspend: true };
     // Other calls have used the budget since the quote. The next quote may fit, with a shorter answer.
-    if (fit === 'none' || propertyOf(error, 'code') !== 'BUDGET_SPENT') throw error;
+    if (fit === 'none' || propertyOf(error, 'code') !== 'BUDGET_SPENT') return { granted: false, ...deferralIn(error) };
   }
   if (isGranted && !meter.isOutdated) return { granted: true, max_output_tokens: cap, uncapped };
   if (isGranted) await new HttpBudgets(instance).release(caller, call.key);

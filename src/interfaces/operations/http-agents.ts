@@ -19,8 +19,9 @@ import { lockMode, lockName } from '../../core/policies/locks/contract.js';
 import { untrusted } from '../../core/queue/task/untrusted/contract.js';
 import { addedByHandler, skipReason } from '../../core/tasks/contract.js';
 import { outcomeOptions, recentOutcome } from '../../core/worker/outcomes/contract.js';
+import { deferral, suspensionTerms } from '../../integrations/ai/remote-contract.js';
 import { type AttemptRef, type HttpAgents, httpAgentsOf } from '../http-agents/agents.js';
-import { drainFor, WouldSuspend } from '../http-agents/budget.js';
+import { deferralIn } from '../http-agents/budget.js';
 import { type Operation, operation } from './operation.js';
 import { OF_AGENT } from './scoping.js';
 
@@ -193,6 +194,7 @@ const spending = takes(
     step: z.string().min(1).max(200).optional().meta({
       description: 'The workflow step whose code reports. A budget that asks for more lets each running step finish.',
     }),
+    ...suspensionTerms,
   }),
 );
 const reservationKey = z.string().min(1).max(100).meta({
@@ -203,7 +205,7 @@ const reservation = takes(
   fence.extend({
     key: reservationKey,
     amounts: amounts.meta({ description: 'The most that the call may cost, by unit.' }),
-    may_suspend: z.boolean().default(true).meta({ description: 'False while other steps may be running.' }),
+    ...suspensionTerms,
     wait_seconds: z
       .number()
       .min(0)
@@ -216,10 +218,7 @@ const reserved = gives(
   'Reserved',
   z.strictObject({
     granted: z.boolean().meta({ description: 'False if other reservations are still in the way: repeat the request.' }),
-    would_suspend: z
-      .boolean()
-      .optional()
-      .meta({ description: 'Let the other steps finish, and then set `may_suspend`.' }),
+    ...deferral,
   }),
 );
 const settlement = takes(
@@ -234,7 +233,7 @@ const settlement = takes(
 const unreserve = takes('ReservationRelease', fence.extend({ key: reservationKey }));
 const left = gives(
   'BudgetLeft',
-  z.strictObject({ left: z.record(z.string(), z.number()).meta({ description: 'The remaining budget, by unit.' }) }),
+  z.strictObject({ left: z.record(z.string(), z.number()).meta({ description: 'The remaining budget, by unit.' }), ...deferral }),
 );
 
 const ERRORS = ['TASK_NOT_FOUND', 'LEASE_LOST'];
@@ -439,9 +438,7 @@ export const operations = [
     'reportSpending',
     'Report the budget usage of an attempt',
     spending,
-    async (agents, attempt, { used, model, step, key }) => ({
-      left: await agents.spend(attempt, { used, model, step }, key),
-    }),
+    (agents, attempt, { used, model, step, key, ...terms }) => agents.spend(attempt, { used, model, step }, key, terms),
     { output: left, answer: 'The remaining budget.', errors: ['BUDGET_SPENT', 'SUSPENDED'] },
   ),
   report(
@@ -449,13 +446,12 @@ export const operations = [
     'reserveBudget',
     'Reserve part of the budget before a call, waiting if necessary',
     reservation,
-    async (agents, attempt, { key, amounts, wait_seconds: wait, may_suspend }, signal) => {
-      const request = { key, amounts, waitMs: wait * 1000, drain: drainFor(may_suspend) };
+    async (agents, attempt, { key, amounts, wait_seconds: wait, ...terms }, signal) => {
+      const request = { key, amounts, waitMs: wait * 1000, terms };
       try {
         return { granted: await agents.reserve(attempt, request, signal) };
       } catch (error) {
-        if (error instanceof WouldSuspend) return { granted: false, would_suspend: true };
-        throw error;
+        return { granted: false, ...deferralIn(error) };
       }
     },
     { output: reserved, answer: 'Whether the amounts are reserved.', errors: ['BUDGET_SPENT', 'SUSPENDED'] },

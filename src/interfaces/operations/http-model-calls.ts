@@ -14,6 +14,13 @@ import { OF_AGENT } from './scoping.js';
 const grant = gives('ModelCallGrant', begun);
 const charge = gives('ModelCallCharge', ended);
 
+const ofAttempt = fence.extend({
+  outlasts_attempt: z.boolean().optional().meta({
+    description:
+      "For a request in a provider's batch: `key` names it within the task, and its reservation lasts until any attempt ends the call. Send it in both requests.",
+  }),
+});
+
 const serving = z.strictObject({
   instance: z.string().min(1).max(200).meta({ description: 'From the registration.' }),
   request: z.strictObject({
@@ -46,9 +53,9 @@ export const operations = [
     'begin-model-call',
     'beginModelCall',
     'Estimate the cost of a model call and reserve it, waiting if necessary',
-    takes('ModelCallStart', fence.extend(begin.shape)),
+    takes('ModelCallStart', ofAttempt.extend(begin.shape)),
     async (_, attempt, call, signal, instance) =>
-      beginCall(instance, await callingAttempt(instance, attempt, true), call, signal),
+      beginCall(instance, await callingAttempt(instance, attempt, true, call.outlasts_attempt), call, signal),
     {
       output: grant,
       answer: 'Whether the call may be made.',
@@ -59,8 +66,8 @@ export const operations = [
     'end-model-call',
     'endModelCall',
     'Charge the usage of a model call, and release its reservation',
-    takes('ModelCallEnd', fence.extend(end.shape)),
-    async (_, attempt, call, __, instance) => endCall(instance, await callingAttempt(instance, attempt, false), call),
+    takes('ModelCallEnd', ofAttempt.extend(end.shape)),
+    async (_, attempt, call, __, instance) => endCall(instance, await callingAttempt(instance, attempt, false, call.outlasts_attempt), call),
     { output: charge, answer: 'What was charged.' },
   ),
   operation({

@@ -17,12 +17,12 @@ from ._calls import RecordedCalls
 from ._client import AsyncClient, Client
 from ._durable import Durable, SyncDurable
 from ._json import present
-from ._model_calls import drain, graph_halt
+from ._model_calls import suspend_for_budget, waits_in_memory, work_beside
 from ._options import Breaker
 from ._schema import schema_of
 from ._signature import Signature
 from ._step_code import running_step
-from ._steps import Steps, current_steps
+from ._steps import Steps
 from ._time import Duration, seconds
 from ._tracing import headers_of, trace_headers
 from ._transport import Content, segment
@@ -202,8 +202,14 @@ class Context(TaskInfo, Durable):
     async def spend(self, /, *, model: str | None = None, **used: float) -> dict[str, float]:
         """Reports usage, such as `usd=0.03, tokens=1200`, and returns the remaining budget. Raises BudgetSpent."""
         body = present(key=uuid.uuid4().hex, used=used, model=model, step=running_step.get())
+        others = work_beside()
+        body |= {"may_suspend": False} if waits_in_memory(others) else {}
         # The money is spent, so it is recorded even if the handler is cancelled.
-        return dict((await asyncio.shield(self._attempt.call("spend", body, even_if_ended=True)))["left"])
+        answer = await asyncio.shield(self._attempt.call("spend", body, even_if_ended=True))
+        while others is not None and answer.keys() & {"would_suspend", "resident"}:
+            # The API forgets the key during a long wait, and would then count the usage again.
+            answer = await suspend_for_budget(self._attempt, others, "spend", {**body, "used": dict.fromkeys(used, 0)})
+        return dict(answer["left"])
 
     @asynccontextmanager
     async def reserve(self, **amounts: float) -> AsyncIterator[Reservation]:
@@ -216,17 +222,15 @@ class Context(TaskInfo, Durable):
 
     async def _reserve(self, amounts: Mapping[str, float]) -> Reservation:
         key = uuid.uuid4().hex
-        body = {"key": key, "amounts": amounts, "wait_seconds": _WAIT}
         # A suspension for a larger budget would interrupt the steps that run beside this call.
-        others = current_steps() or graph_halt.get()
+        others = work_beside()
+        body = {"key": key, "amounts": amounts, "wait_seconds": _WAIT, "may_suspend": others is None}
         while True:
-            terms = {} if others is None else {"may_suspend": False}
-            answer = await self._attempt.call("reserve", {**body, **terms}, wait=_WAIT)
+            answer = await self._attempt.call("reserve", body, wait=_WAIT)
+            if others is not None and answer.get("would_suspend"):
+                answer = await suspend_for_budget(self._attempt, others, "reserve", {**body, "wait_seconds": 0})
             if answer["granted"]:
                 return Reservation(self._attempt, key, amounts)
-            if others is not None and answer.get("would_suspend"):
-                await drain(self._attempt, others)
-                others = None
 
     @asynccontextmanager
     async def breaker(self, name: str, options: Breaker | None = None) -> AsyncIterator[None]:

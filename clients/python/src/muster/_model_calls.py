@@ -56,6 +56,8 @@ node_name: ContextVar[Callable[[], str | None] | None] = ContextVar("muster.node
 class GraphHalt(Protocol):
     """Lets the other nodes of a graph finish before a budget ends the attempt."""
 
+    steps: Steps
+
     def fail(self, error: Exception) -> None: ...
 
     async def drain(self) -> None: ...
@@ -66,14 +68,38 @@ class GraphHalt(Protocol):
 graph_halt: ContextVar[GraphHalt | None] = ContextVar("muster.graph_halt", default=None)
 
 
-async def drain(attempt: Attempt, others: Steps | GraphHalt) -> None:
-    """Lets other work finish before a suspension. The caller may be on another loop, and may block the attempt's."""
+def work_beside() -> Steps | GraphHalt | None:
+    """What must finish before a budget suspends the task of the calling code."""
+    return current_steps() or graph_halt.get()
+
+
+def waits_in_memory(others: Steps | GraphHalt | None) -> bool:
+    return others is not None and _steps_of(others).is_resident
+
+
+def _steps_of(others: Steps | GraphHalt) -> Steps:
+    return others if isinstance(others, Steps) else others.steps
+
+
+async def suspend_for_budget(
+    attempt: Attempt, others: Steps | GraphHalt, verb: str, body: Mapping[str, Any]
+) -> dict[str, Any]:
+    """Repeats a request that was answered with `would_suspend`, once the other work has finished.
+
+    Code that waits in memory gets an answer with `resident` when its task runs again. The caller may be on another
+    loop, and may block the attempt's.
+    """
+    allowed = {**body, "may_suspend": True}
     draining = asyncio.wrap_future(asyncio.run_coroutine_threadsafe(others.drain(), attempt.loop))
     try:
         with unobserved():
-            await asyncio.wait([draining], timeout=MAX_DRAIN)
+            is_drained, _ = await asyncio.wait([draining], timeout=MAX_DRAIN)
     finally:
         draining.cancel()
+    if not (is_drained and waits_in_memory(others)):
+        return dict(await attempt.call(verb, allowed))
+    staying = _steps_of(others).call_in_memory(verb, allowed)
+    return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(staying, attempt.loop))
 
 
 @dataclass(frozen=True)
@@ -161,7 +187,13 @@ class ModelCall:
         """Set it if reasoning has arrived, of which a stream shows only a summary."""
         self.has_full_context = False
         """Set by end() if the answer ran out of room that no setting of the call can add."""
+        self.may_repeat = False
+        """Set it if the caller asks again when end() sets `must_repeat`."""
+        self.must_repeat = False
+        """A budget has cut off the answer, and the task has waited for a larger one."""
         self._attempt = attempt
+        self._on_wait: Callable[[], Awaitable[None]] | None = None
+        self._lasting_key: str | None = None
         self._own_limit = prompt.max_output_tokens
         # After an overflow, the context ends the answer before the reserved limit, as in output-limit.ts.
         self._omits_limit = self._has_omitted_limit = False
@@ -190,19 +222,45 @@ class ModelCall:
             steps = None if blocks_loop else current_steps()
             return await self._reserve(steps or graph_halt.get(), blocks_loop=blocks_loop)
 
+    async def begin_in_batch(self, lasting_key: str | None, flush: Callable[[], Awaitable[None]]) -> dict[str, Any]:
+        """Like begin(). Returns the reservation for record(). With `lasting_key`, any attempt of the task may end it.
+
+        The requests in the way may be waiting for this one to fill their batch, so `flush` must submit them.
+        """
+
+        async def on_wait() -> None:
+            await flush()
+            # A batch may take a day.
+            if self._attempt.requester is None:
+                await self._attempt.call("extend", {"seconds": 4 * _WAIT})
+                self._attempt.extend_limit(4 * _WAIT)
+
+        self._on_wait, self._lasting_key = on_wait, lasting_key
+        lasts = present(outlasts_attempt=lasting_key and True)
+        self._call.update(lasts)
+        await self.begin()
+        return {"key": self._call["key"], **lasts}
+
     async def _reserve(self, others: Steps | GraphHalt | None, *, blocks_loop: bool = False) -> int | None:
-        self._call["key"], self._received = uuid.uuid4().hex, 0
-        terms = present(wait_seconds=_WAIT, default_output_tokens=self._lowered, may_suspend=others is None)
+        self._call["key"], self._received = self._lasting_key or uuid.uuid4().hex, 0
+        wait = _WAIT if self._on_wait is None else 1
+        terms = present(wait_seconds=wait, default_output_tokens=self._lowered, may_suspend=others is None)
         body = {**self._call, **terms}
         try:
-            while not (grant := await self._attempt.call("begin-model-call", body, wait=_WAIT))["granted"]:
-                if "paused_seconds" in grant:
-                    raise RateLimited(f"Calls of model '{self._model.name}' are paused.", after=grant["paused_seconds"])
+            while True:
+                grant = await self._attempt.call("begin-model-call", body, wait=_WAIT)
                 if others is not None and grant.get("would_suspend"):
                     if blocks_loop and not isinstance(others, Steps):
                         raise others.defer(self._suspend)
-                    await drain(self._attempt, others)
-                    body["may_suspend"] = True
+                    again = {**body, "wait_seconds": 0}
+                    grant = await suspend_for_budget(self._attempt, others, "begin-model-call", again)
+                if grant["granted"]:
+                    break
+                if "paused_seconds" in grant:
+                    raise RateLimited(f"Calls of model '{self._model.name}' are paused.", after=grant["paused_seconds"])
+                if self._on_wait is not None:
+                    await self._on_wait()
+                    body["wait_seconds"] = _WAIT
         except asyncio.CancelledError:
             # The API may have granted the request, and would charge a reservation that stays open.
             await self._release()
@@ -225,9 +283,9 @@ class ModelCall:
         await self.end(None)
         return "max_output_tokens" in self._grant
 
-    async def record(self, usage: Usage) -> None:
-        """Charges an answer without begin()."""
-        self._call["key"] = uuid.uuid4().hex
+    async def record(self, usage: Usage | None, reservation: Mapping[str, Any] | None = None) -> None:
+        """Charges an answer without begin(), in place of a reservation from begin_in_batch()."""
+        self._call.update(reservation or {"key": uuid.uuid4().hex})
         await self._end(usage, None)
 
     async def _suspend(self) -> None:
@@ -262,6 +320,7 @@ class ModelCall:
             return await self._settle(usage, is_cut_off)
 
     async def _settle(self, usage: Usage | None, is_cut_off: bool) -> Charge:
+        self.must_repeat = False
         if (await self._end(usage, None)).get("lacks_price"):
             raise self._price_unknown(usage.tier if usage else None)
         self._judge(is_cut_off)
@@ -279,16 +338,26 @@ class ModelCall:
                 "Next: set `max_tokens` to the length that you accept."
             )
         if "uncapped" in self._grant:
-            if self._attempt.requester is None:
-                # The API refuses this, and so announces that the budget has stopped the task.
-                key = {"key": self._call["key"]}
-                await self._attempt.call("reserve", {**key, "amounts": self._grant["uncapped"], "wait_seconds": 0})
-                await self._attempt.call("unreserve", key)
+            if self._attempt.requester is None and await self._waits_for(self._grant["uncapped"]):
+                self.must_repeat = True
+                return self.charge
             raise BudgetSpent(f"The budget has cut off an answer of model '{self._model.name}'. Next: raise it.")
         raise self._failed(
             f"its answer is longer than {self._limit} tokens, the default limit under a budget. "
             "Next: set `max_tokens` to allow more."
         )
+
+    async def _waits_for(self, amounts: Mapping[str, float]) -> bool:
+        """The API refuses these amounts, and so announces that the budget has stopped the task, or suspends it."""
+        key, others = {"key": self._call["key"]}, work_beside()
+        stays = self.may_repeat and waits_in_memory(others)
+        body = {**key, "amounts": amounts, "wait_seconds": 0, "may_suspend": not stays}
+        answer = await self._attempt.call("reserve", body)
+        has_waited = "would_suspend" in answer
+        if has_waited and others is not None:
+            await suspend_for_budget(self._attempt, others, "reserve", body)
+        await self._attempt.call("unreserve", key)
+        return has_waited
 
     def _failed(self, why: str) -> MusterError:
         return MusterError(f"The call to model '{self._model.name}' failed: {why}", code="MODEL_CALL_FAILED")

@@ -132,6 +132,7 @@ class Steps:
         self._draining: list[str | None] = []
         self._gap = _GAP
         self._is_working: Callable[[], bool] = lambda: False
+        self._has_running_code: Callable[[], bool] = lambda: True
         self._is_outrun = False
         self._is_over = False
 
@@ -141,10 +142,40 @@ class Steps:
         options = (self._is_strict, self._renews_keys)
         return Turns(self.attempt, self.versions, self._instead_of, *options, lambda: self.is_resident)
 
+    @functools.cached_property
+    def _staying(self) -> asyncio.Lock:
+        """Held while the task may be suspended with its code in memory."""
+        return asyncio.Lock()
+
     @property
     def is_resident(self) -> bool:
-        """Whether the code waits in memory. A workflow resumes from its history instead, and a graph from its state."""
-        return self.versions is None and self.is_replayed and self.attempt.reside is not None
+        """Whether the code waits in memory. A workflow resumes from its history, and an idle graph from its state."""
+        return self.versions is None and self._has_running_code() and self.attempt.reside is not None
+
+    async def call_in_memory(self, verb: str, body: Mapping[str, Any]) -> Json:
+        """For a request that may suspend the resident task. If it does, this returns when the task runs here again."""
+        wake = asyncio.Event()
+        try:
+            return await asyncio.shield(self.spawn(self._stay(verb, body, wake)))
+        finally:
+            wake.set()
+
+    async def _stay(self, verb: str, body: Mapping[str, Any], wake: asyncio.Event) -> Json:
+        observer.set(None)
+        attempt = self.attempt
+        assert attempt.reside is not None
+        with self.hold():
+            # Ends a suspension for the waits of other branches.
+            self._news.set()
+            async with self._staying:
+                if wake.is_set():
+                    return {}
+                attempt.may_be_resident = True
+                answer: Json = await attempt.call(verb, {**body, "resident": True})
+                if "resident" in answer:
+                    await attempt.reside(attempt, wake)
+                attempt.may_be_resident = False
+                return answer
 
     async def call(self, verb: str, body: Mapping[str, Any]) -> Json:
         await self.readings.save()
@@ -303,14 +334,15 @@ class Steps:
             self._holds -= 1
             self._news.set()
 
-    def skip_replay(self, is_working: Callable[[], bool]) -> None:
+    def skip_replay(self, is_working: Callable[[], bool], has_running_code: Callable[[], bool]) -> None:
         """For code that resumes from its own state, and does not reach finished steps again, such as a graph.
 
-        The task is not suspended while `is_working`.
+        The task is not suspended while `is_working`, and stays in memory if it is suspended while it `has_running_code`.
         """
         self._gap = 0
         self.is_replayed = False
         self._is_working = is_working
+        self._has_running_code = has_running_code
 
     @property
     def open_steps(self) -> list[Step]:
@@ -482,12 +514,13 @@ class Steps:
         """Returns if there is news, or when the task has resumed with its code in memory."""
         self.failures.pass_all()
         if self.is_resident and (reside := self.attempt.reside) is not None:
-            self.attempt.may_be_resident = True
-            answer = await self._take_turn({"mode": "suspend"})
-            if "resident" in answer:
-                await reside(self.attempt, self._news)
-            self.attempt.may_be_resident = False
-            return answer
+            async with self._staying:
+                self.attempt.may_be_resident = True
+                answer = await self._take_turn({"mode": "suspend"})
+                if "resident" in answer:
+                    await reside(self.attempt, self._news)
+                self.attempt.may_be_resident = False
+                return answer
         cache = self.attempt.cache
         if cache is None or self.versions is None or _replays.forced or "fit" in self.changes.report():
             return await self._take_turn({"mode": "suspend"})
@@ -605,7 +638,7 @@ class Steps:
             _replays.forced and name in self._open and _replays.forced.is_due(self.attempt, self._open[name].command)
         ):
             return
-        # No wait restarts a plain handler. For a graph with a single attempt, this would be an interruption.
+        # No wait restarts a plain handler or a node. For a graph with a single attempt, this would be an interruption.
         if self.is_resident or (self.versions is None and self.attempt.task["max_attempts"] == 1):
             return
         if not (self.is_held or any(step.code for step in self._open.values()) or self._is_working()):

@@ -48,6 +48,7 @@ export async function endAbandoned(stores: SweptStores, root: string, sweep: Swe
 async function fateOf(stores: SweptStores, reservation: StoredReservation, sweep: Sweep): Promise<Fate> {
   const { task, token, holder, until, estimate } = reservation;
   if (task !== (sweep.task ?? task)) return 'kept';
+  if (reservation.outlastsAttempt) return (await isUnfinished(stores, task)) ? 'kept' : 'charged';
   if (until === undefined && (await stores.tasks.token(task, holder)) === token) return 'kept';
   const fate = estimate !== undefined && (await mayHaveSpent(stores, reservation)) ? 'charged' : 'released';
   const isOver =
@@ -61,9 +62,13 @@ async function fateOf(stores: SweptStores, reservation: StoredReservation, sweep
 }
 
 /** The SDK stores the usage of a model call before it charges it. The next attempt then charges that, or the estimate. */
-async function mayHaveReceipt({ tasks }: SweptStores, { task, holder, until, ifInterrupted }: StoredReservation) {
+async function mayHaveReceipt(stores: SweptStores, { task, holder, until, ifInterrupted }: StoredReservation) {
   if ((until ?? ifInterrupted) !== undefined || !keepsStoreConnection(holder)) return false;
-  const found = await tasks.find(task);
+  return isUnfinished(stores, task);
+}
+
+async function isUnfinished({ tasks }: SweptStores, id: string): Promise<boolean> {
+  const found = await tasks.find(id);
   return found !== undefined && found.finished_at === undefined;
 }
 

@@ -88,6 +88,8 @@ export interface StoredReservation {
   readonly ifInterrupted?: number | undefined;
   /** A request has no attempt, so its reservation ends at this time, in Unix ms. */
   readonly until?: number | undefined;
+  /** A later attempt may report the usage, so it ends only with its task. */
+  readonly outlastsAttempt?: boolean | undefined;
 }
 
 /** blocked: only other reservations are in the way. spent: the amounts do not fit even without them. */

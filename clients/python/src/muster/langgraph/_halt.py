@@ -21,7 +21,7 @@ _POLL = 0.02
 
 class Halt:
     def __init__(self, steps: Steps, runs: Runs, saver: TaskSaver | None) -> None:
-        self._steps = steps
+        self.steps = steps
         self._attempt = LinkedAttempt(steps.attempt)
         self._runs = runs
         self._saver = saver
@@ -92,5 +92,5 @@ class Halt:
     def _is_idle(self) -> bool:
         if self._saver is None:
             return True
-        waits = [step.variables for step in self._steps.open_steps]
+        waits = [step.variables for step in self.steps.open_steps]
         return self._runs.are_all_in(waits, {*self._errors, *self._draining}) and not self._saver.unsaved

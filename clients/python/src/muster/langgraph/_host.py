@@ -27,7 +27,7 @@ async def ask(capability: str, input: object = None, *, returns: Any = Any, **op
     """Submits a task, and returns its result as the type `returns`. Raises TaskFailed or TaskCancelled.
 
     A node that runs again after a crash or an interrupt gets the same result for the same input, and a node that has
-    failed asks again. When all running nodes are waiting, the task is suspended and frees its slot.
+    failed asks again. When all running nodes are waiting, they stay in memory, and the task frees its slot.
     """
     graph = _graph()
     if graph.saver is None:

@@ -113,7 +113,7 @@ class GraphRun:
                 else TaskSaver(context._attempt, spec.values)
             )
             emitted = await saver.open(spec.name, spec.version)
-            context._steps.skip_replay(lambda: False)
+            context._steps.skip_replay(lambda: False, lambda: False)
             async with saver.turn() as has_begun:
                 return await cls(spec, context, saver, emitted)._run_task(saver, None if has_begun else input)
         if spec.thread:
@@ -128,13 +128,13 @@ class GraphRun:
         questions = Questions(self.context, saver, self.spec.approval_timeout)
 
         def is_working() -> bool:
-            """A suspension cancels the running nodes, so all of them must be waiting."""
+            """A suspension frees the slot, so all running nodes must be waiting."""
             waits = [step.variables for step in steps.open_steps]
             if saver.is_busy or not (questions.is_waiting or self.runs.are_all_in(waits)):
                 return True
             return self.siblings.stop_waiting()
 
-        steps.skip_replay(is_working)
+        steps.skip_replay(is_working, lambda: not questions.is_waiting)
         self.attempt.output.find_run = lambda: node.output if (node := self.runs.current_node) else None
         await questions.reopen(self._deaths)
         while True:

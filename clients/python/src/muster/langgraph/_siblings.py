@@ -28,7 +28,7 @@ class Siblings:
         self._groups.append(weakref.ref(group, self._groups.remove))
 
     def stop_waiting(self) -> bool:
-        """For when the other nodes only wait, so that a suspension would cancel them. Returns whether one failed."""
+        """For when the other nodes only wait, which may take days. Returns whether one failed."""
         return sum(group.report_failure() for each in self._groups.copy() if (group := each())) > 0
 
 

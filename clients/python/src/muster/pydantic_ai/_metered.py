@@ -106,6 +106,7 @@ class Metered(WrapperModel):
         model_request_parameters: ModelRequestParameters,
     ) -> ModelResponse:
         call = self._call(messages, model_settings, model_request_parameters)
+        call.may_repeat = True
         while True:
             settings = await self._begin(call, model_settings)
             try:
@@ -116,7 +117,8 @@ class Metered(WrapperModel):
                     raise
             else:
                 await self._end(call, response, may_fall_back=self._has_fallback)
-                return response
+                if not call.must_repeat:
+                    return response
 
     @asynccontextmanager
     async def request_stream(
@@ -198,7 +200,10 @@ class Metered(WrapperModel):
                     raise
                 self._note("unavailable", call.charge, None)
                 raise ModelAPIError(self.model_name, str(error)) from error
-        self._note("answered", call.charge, response)
+        if call.must_repeat:
+            self._note("unavailable", call.charge, None)
+        else:
+            self._note("answered", call.charge, response)
 
     async def _fail(self, call: ModelCall, error: BaseException, partial: ModelResponse | None) -> bool:
         has_output = partial is not None and bool(partial.parts)

@@ -4,6 +4,7 @@ Invariant: under a budget, each request is charged, or the handler has reserved 
 """
 
 import functools
+import hashlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
@@ -13,7 +14,7 @@ from pydantic_ai import EmbeddingModel, ImageGenerationModel, TranscriptionModel
 from pydantic_ai.exceptions import AgentRunError
 from pydantic_ai.messages import ModelResponse
 from pydantic_ai.models import Model, ModelRequestParameters
-from pydantic_ai.models._batch_model import BatchedModel
+from pydantic_ai.models._batch_model import BatchedModel, _pending_ticket
 from pydantic_ai.models.batch import BatchRequest, BatchResult
 from pydantic_ai.models.decision import DecisionModel
 from pydantic_ai.models.fallback import FallbackModel
@@ -23,11 +24,14 @@ from pydantic_ai.realtime import RealtimeModel
 from .. import _model_calls
 from .._attempt import Attempt
 from .._model_calls import ModelCall, Prompt, Usage
-from .._step_code import running_step
+from .._step_code import idempotency_key, running_step
 from .._subclasses import Kind, Method, charged, payer, wrap_subclasses
 from ..errors import MusterError
 from ._messages import prompt_of
-from ._metered import Metered, on_loop_of, stated_prices, usage_of
+from ._metered import Metered, on_loop_of, stated_prices, tries, usage_of
+
+_RESERVATION = "muster_reservation"
+"""In the details of a response whose batch is pending."""
 
 
 def _call(attempt: Attempt, model: Any, prompt: Prompt) -> ModelCall:
@@ -152,7 +156,7 @@ async def _metered_batches(model: Model, requests: Sequence[BatchRequest], **opt
 async def _metered_in_batch(
     model: BatchedModel, messages: Any, model_settings: Any, model_request_parameters: ModelRequestParameters
 ) -> ModelResponse:
-    """Submits a request or polls its batch. A poll needs no room in the budget, since the provider bills anyway."""
+    """Submits a request or polls its batch. The request keeps its reservation until its answer arrives."""
     send = functools.partial(_request_in_batch, model, messages, model_settings, model_request_parameters)
     if (attempt := payer()) is None:
         return await send()
@@ -162,16 +166,32 @@ async def _metered_in_batch(
         model_settings=model_settings,
         model_request_parameters=model_request_parameters,
     )
-    if getattr(messages[-1], "state", None) != "suspended":
-        call = _call(attempt, model, _batch_prompt(model, request))
-        await on_loop_of(attempt, call.begin())
-        # The request waits for others to fill its batch, which could wait for its reservation.
-        await on_loop_of(attempt, call.end(None))
-    with charged():
-        response = await send()
-    if response.state != "suspended" or response.usage.input_tokens:
-        await _record(attempt, model, request, usage_of(response))
-    return response
+    call = _call(attempt, model, _batch_prompt(model, request))
+    is_poll = _pending_ticket(messages[-1]) is not None
+    if is_poll:
+        reservation = messages[-1].provider_details.get(_RESERVATION)
+    else:
+        reservation = await on_loop_of(attempt, call.begin_in_batch(_lasting_key(attempt), model.pool.flush))
+    try:
+        with charged():
+            response = await send()
+    except BaseException as error:
+        # After an interruption, the batch is still pending.
+        if not is_poll or isinstance(error, Exception):
+            await on_loop_of(attempt, call.record(None, reservation))
+        raise
+    if _pending_ticket(response) is None:
+        await on_loop_of(attempt, call.record(replace(usage_of(response), tier="batch"), reservation))
+        return response
+    return replace(response, provider_details={**(response.provider_details or {}), _RESERVATION: reservation})
+
+
+def _lasting_key(attempt: Attempt) -> str | None:
+    """A durable agent polls in later attempts. If its step runs again, it replaces the reservation of this key."""
+    key = idempotency_key.get()
+    if key is None or tries.get() is None or attempt.requester is not None:
+        return None
+    return hashlib.sha256(key.encode(errors="replace")).hexdigest()[:32]
 
 
 async def _require_reservation(model: Any, subject: str, alternative: str) -> None:

@@ -48,7 +48,7 @@ export interface BudgetPolicyDeps {
 
 export interface ReservationRequest
   extends Omit<RoomWait, 'amounts' | 'compensates'>,
-    Pick<StoredReservation, 'estimate' | 'ifInterrupted'> {
+    Pick<StoredReservation, 'estimate' | 'ifInterrupted' | 'outlastsAttempt'> {
   readonly id: string;
   /** The instance that runs the attempt. */
   readonly holder: string;
@@ -127,6 +127,7 @@ export class BudgetPolicy {
     most,
     estimate,
     ifInterrupted,
+    outlastsAttempt,
     ...wait
   }: ReservationRequest): Promise<ReservationAnswer> {
     const { instance, attempt, checkRunning, isResumed, until } = this.#deps;
@@ -134,7 +135,7 @@ export class BudgetPolicy {
     if (isResumed) await this.#call(() => endAbandoned(instance.ports, root, { task, emitter: instance.emitter }));
     let amounts = most ?? needed;
     for (const compensatingIn = new Set<string>(); ; await checkRunning()) {
-      const reservation = { id, task, token, holder, amounts, estimate, ifInterrupted, until };
+      const reservation = { id, task, token, holder, amounts, estimate, ifInterrupted, outlastsAttempt, until };
       const refusal = await this.#call(() => reserveInAll(instance, budgetsOf(attempt), reservation, compensatingIn));
       if (refusal === undefined) return { granted: amounts };
       const held = most === undefined ? {} : await this.#fixedReservations();
