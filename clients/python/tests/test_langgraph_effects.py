@@ -156,6 +156,7 @@ def test_a_no_holds_beside_another_decision(muster_world: World, approved: Any, 
             muster_world.client.approve(task, key=each.key, data=each.question == approved)
         else:
             muster_world.client.refuse(task, "Fraud", key=each.key)
+        muster_world.advance(5)
     with deployed(graph):
         assert error_of(muster_world, task) == ("QUESTION_REFUSED" if refuses else "GRAPH_CHANGED")
     assert set(did) <= {approved}
@@ -503,6 +504,10 @@ class Cashier(BaseChatModel):
         calls = [{"id": "call_0", "name": "pay_to", "args": {"payee": payee}}] if len(messages) < 5 else []
         return ChatResult(generations=[ChatGeneration(message=AIMessage("", tool_calls=calls))])
 
+    def _stream(self, messages: Any, *args: Any, **options: Any) -> Any:
+        parts: Any = [{"id": "call_0", "name": "pay_to", "args": "{}", "index": 0}]
+        yield ChatGenerationChunk(message=AIMessageChunk("", tool_call_chunks=parts))
+
 
 @pytest.mark.parametrize("is_async", [False, True])
 def test_calls_with_a_reused_id_each_have_one_effect(muster_world: World, is_async: bool) -> None:
@@ -530,3 +535,37 @@ def test_calls_with_a_reused_id_each_have_one_effect(muster_world: World, is_asy
     with deployed(parallel(work=on_loop if is_async else in_thread)):
         muster_world.result(muster_world.client.submit("graph", {"log": []}))
     assert did == ["ann 1", "ann 3", "bob 1", "bob 3"]
+
+
+async def streamed(prompt: str) -> Any:
+    return functools.reduce(operator.add, [chunk async for chunk in Cashier().astream(prompt)])
+
+
+async def from_events(prompt: str) -> Any:
+    return await (await Cashier().astream_events(prompt, version="v3"))
+
+
+WAYS_TO_ASK: dict[str, Callable[[str], Any]] = {
+    "ainvoke": Cashier().ainvoke,
+    "astream": streamed,
+    "astream_events": from_events,
+    "stream": lambda prompt: asyncio.to_thread(lambda: functools.reduce(operator.add, Cashier().stream(prompt))),
+    "stream_events": lambda prompt: asyncio.to_thread(lambda: Cashier().stream_events(prompt, version="v3").output),
+}
+
+
+@pytest.mark.parametrize("ask", WAYS_TO_ASK.values(), ids=WAYS_TO_ASK.keys())
+def test_prompts_of_equal_length_have_their_own_ids_in_every_run_of_a_node(muster_world: World, ask: Any) -> None:
+    unpaid = ["ann", "bob"]
+
+    async def work(state: Any) -> None:
+        for name in unpaid:
+            id = (await ask(name)).tool_calls[0]["id"]
+            await task_context().once(f"pay {id}", did.append, name)
+        if unpaid.pop(0) == "ann":
+            unpaid.append("cy")
+            raise ConnectionError("down")
+
+    with deployed(parallel(work=work)):
+        muster_world.result(muster_world.client.submit("graph", {"log": []}))
+    assert did == ["ann", "bob", "cy"]

@@ -368,7 +368,7 @@ def test_a_batched_run_is_charged_the_rates_of_batches(run: Any, is_durable: boo
 @pytest.mark.parametrize("is_durable", [False, True])
 def test_pending_batched_requests_hold_their_reservations(muster_world: World, is_durable: bool) -> None:
     # No batch fills, and none is submitted by a timer.
-    batching = BatchModelRequests(max_requests=3, max_wait=None, poll_interval=timedelta(seconds=30))
+    batching = BatchModelRequests(max_requests=3, max_wait=None, poll_interval=SOON)
     capabilities: Any = [batching, MusterDurability()] if is_durable else [batching]
     model = Scripted(answer, model_name="gpt-5", settings={"max_tokens": 590})
     batched = ai.Agent(model, name="batched", capabilities=capabilities)
@@ -385,50 +385,65 @@ def test_pending_batched_requests_hold_their_reservations(muster_world: World, i
     requests.clear()
     muster_world.start(worker)
     task = muster_world.client.submit("ask", budget={"tokens": 1500}, retry=Retry(max_attempts=1))
-    muster_world.until(lambda: len(requests) >= 2)
-    muster_world.advance(timedelta(minutes=5))
     with suppress(TaskFailed):
         muster_world.result(task)
     assert (len(requests), muster_world.client.task(task)["cost"]["tokens"]) == (2, 1200)
 
 
+def test_a_batched_request_keeps_its_reservation_while_its_workflow_is_suspended(muster_world: World) -> None:
+    capabilities: Any = [BatchModelRequests(max_wait=SOON, poll_interval=timedelta(seconds=30)), MusterDurability()]
+    batched = ai.Agent(Scripted(answer, model_name="gpt-5"), name="batched", capabilities=capabilities)
+    worker = Agent("batcher")
+
+    @worker.workflow
+    async def ask(flow: Flow) -> None:
+        await batched.run("Hi")
+
+    muster_world.start(worker)
+    task = muster_world.client.submit("ask", budget={"tokens": 100_000})
+
+    def budget() -> Any:
+        return httpx.get(f"{muster_world.url}/api/v1/budgets/{task}", trust_env=False).json()
+
+    muster_world.until(lambda: muster_world.client.task(task)["status"] == "suspended")
+    assert budget()["reserved"]["tokens"] > 600
+    muster_world.result(task)
+    assert (budget()["spent"]["tokens"], budget()["reserved"].get("tokens", 0)) == (600, 0)
+
+
 async def overspends(context: Context) -> None:
-    for tokens in (1000, 200):
+    for tokens in (3100, 100):
         await context.spend(tokens=tokens)
 
 
 async def reserves(context: Context) -> None:
-    async with context.reserve(tokens=1200) as reservation:
-        await reservation.settle(tokens=1200)
-
-
-def long_answer(_: Any, info: Any) -> ModelResponse:
-    return replace(answer(), finish_reason="length" if info.model_settings["max_tokens"] < 1000 else "stop")
+    async with context.reserve(tokens=3200) as reservation:
+        await reservation.settle(tokens=3200)
 
 
 STOPPED_BY_BUDGET: dict[str, Callable[[Context], Any]] = {
     "spend": overspends,
     "reserve": reserves,
-    "concurrent calls": lambda _: asyncio.gather(*(ai.Agent(scripted).run("Hi " * 2000) for _ in range(2))),
-    "threads": lambda _: asyncio.gather(*(asyncio.to_thread(Chat().invoke, "Hi " * 2000) for _ in range(2))),
+    "concurrent calls": lambda _: asyncio.gather(*(ai.Agent(scripted).run("Hi " * 6000) for _ in range(2))),
+    "threads": lambda _: asyncio.gather(*(asyncio.to_thread(Chat().invoke, "Hi " * 6000) for _ in range(2))),
     "beside a wait": lambda context: asyncio.gather(context.sleep("pause", 60), reserves(context)),
-    "cut off": lambda _: ai.Agent(Scripted(long_answer)).run("Hi"),
 }
 
 
 @pytest.mark.parametrize("code", STOPPED_BY_BUDGET.values(), ids=STOPPED_BY_BUDGET.keys())
 def test_a_handler_that_waits_for_a_larger_budget_does_not_restart(muster_world: World, code: Any) -> None:
     starts: list[Context] = []
+    requests.clear()
     codes.append(lambda context: starts.append(context) or code(context))  # type: ignore[func-returns-value]
     muster_world.start(agent)
     client = muster_world.client
-    task = client.submit("pay", budget={"tokens": 900}, on_budget_spent="ask")
+    task = client.submit("pay", budget={"tokens": 3000}, on_budget_spent="ask")
     muster_world.approval(task)
     muster_world.until(lambda: client.task(task)["status"] == "suspended")
     raised = {"limits": {"tokens": 100_000}}
     httpx.post(f"{muster_world.url}/api/v1/budgets/{task}/raise", json=raised, trust_env=False).raise_for_status()
     muster_world.result(task)
-    assert (len(starts), client.task(task)["cost"]["tokens"]) == (1, 1200)
+    assert (len(starts), client.task(task)["cost"]["tokens"]) == (1, 600 * len(requests) or 3200)
 
 
 def test_a_model_that_calls_one_of_another_kind_pays_for_both(run: Any) -> None:

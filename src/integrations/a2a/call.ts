@@ -6,7 +6,6 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Message, Task } from '@a2a-js/sdk';
 import { errorMessage, propertyOf } from '../../base/errors/record.js';
 import { digestOf } from '../../base/json/digest.js';
-import { exceeds } from '../../base/json/encode.js';
 import {
   type Context,
   meteringOf,
@@ -35,8 +34,6 @@ const IDLE_MS = 10_000;
 /** A peer's question is untrusted, and is quoted only up to this length. */
 const MAX_QUESTION = 700;
 const MAX_PROBLEM = 200;
-/** A larger effect needs a blob store. */
-const MAX_RECORDED_BYTES = 60_000;
 /** The progress note during an outage. It carries the start from poll to poll, and a replay clears it. */
 const OUTAGE_NOTE = /^no response since (\S+Z)\. /;
 
@@ -219,9 +216,12 @@ export class RemoteCall {
   /** Records the result of a reply or of a completed task, or null if it is too large. */
   async #recordResult(response: Task | Message): Promise<void> {
     if ('id' in response && !this.#isCompleted(response)) return;
-    const result = resultOf(response);
-    const recorded = exceeds(JSON.stringify(result), MAX_RECORDED_BYTES) ? null : result;
-    await this.#task.effects.once(this.#key('result'), () => recorded);
+    const { effects } = this.#task;
+    const key = this.#key('result');
+    await effects.record(key, resultOf(response)).catch((error) => {
+      if (propertyOf(error, 'code') !== 'NOT_SUPPORTED') throw error;
+      return effects.record(key, null);
+    });
   }
 
   /** undefined: the work is not known to be finished. */

@@ -14,7 +14,6 @@ import {
 import { graphStoreOf } from '../../app/integrations.js';
 import { untilStored } from '../../base/async/retry-call.js';
 import { NonRetryableError } from '../../base/errors/retry-errors.js';
-import { digestOf } from '../../base/json/digest.js';
 import { type Context, isInNode, servicesOf, taskOf } from '../../core/adapter/index.js';
 import { CALL } from '../../core/queue/task/rules/reserved-keys.js';
 import { openGraphThread } from './graphs/graph-thread.js';
@@ -149,12 +148,12 @@ export class AttemptSaver extends MusterSaver {
   }
 
   /** See call-ids.ts. */
-  async claimCallId(id: string, place: string): Promise<boolean> {
+  /** Stores the value with the task, unless the key has one. Resolves to the one that counts. */
+  async firstValue<T extends string | number>(key: string, value: T): Promise<T> {
     const { id: task, token, client } = this.#context;
-    const json = JSON.stringify(place);
-    const claim = () => servicesOf(client).tasks.once(task, token, `${CALL}tool call ${digestOf(id)}`, json);
+    const claim = () => servicesOf(client).tasks.once(task, token, CALL + key, JSON.stringify(value));
     const answer = await taskOf(this.#context).effects.retryUntilStored(claim);
-    return answer.outcome !== 'kept' || answer.result === json;
+    return answer.outcome === 'kept' ? JSON.parse(answer.result) : value;
   }
 
   async note(key: string, value: unknown): Promise<void> {

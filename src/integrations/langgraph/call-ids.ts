@@ -18,30 +18,54 @@ import { nodeOf } from './namespaces.js';
 /** The part of AttemptSaver that other checkpointers lack. */
 interface Claims {
   readonly separatesCallIds: boolean;
-  /** Whether the call at this place is the first of its task with that id. */
-  claimCallId(id: string, place: string): Promise<boolean>;
+  firstValue<T extends string | number>(key: string, value: T): Promise<T>;
 }
 
 type Generate = (this: unknown, ...args: unknown[]) => unknown;
 
-/** Returns the id for the call at position `i` of an answer. Call it once for each call, in their order. */
-type Separate = (id: string, i: number) => Promise<string>;
+/** Create it when the call of a model begins, and dispose of it when that ends. */
+interface Separator extends Disposable {
+  /** Returns the id for the call at position `i` of the answer. Call it once for each call, in their order. */
+  separate(this: void, id: string, i: number): Promise<string>;
+}
+
+/** By run of a node, place and digest: the numbers of the prompts that are being answered, or have asked for tools. */
+const promptNumbers = new WeakMap<object, Map<string, Map<string, number>>>();
 
 /** For the answers to the prompts of one call. undefined: the calling code keeps the provider's ids. */
-function separatorsHere(): ((prompt: readonly BaseMessage[], index: number) => Separate) | undefined {
-  const { configurable, metadata } = AsyncLocalStorageProviderSingleton.getRunnableConfig() ?? {};
+function separatorsHere(): ((prompt: readonly BaseMessage[], index: number) => Separator) | undefined {
+  const { configurable, metadata, executionInfo } = AsyncLocalStorageProviderSingleton.getRunnableConfig() ?? {};
   const claims: Claims | undefined = configurable?.__pregel_checkpointer;
   if (claims?.separatesCallIds !== true) return undefined;
+  const places = promptNumbers.getOrInsert(executionInfo ?? configurable, new Map());
   return (prompt, index) => {
     // The prompt may be only a part of the conversation.
     const input: unknown = configurable.__pregel_scratchpad?.currentTaskInput;
     const state = (Array.isArray(input) ? input : Object.values(Object(input))).filter(Boolean);
     const used = new Set([prompt, state].flat(2).flatMap(idsIn));
-    const place = `${nodeOf(metadata)} ${prompt.length} ${index}`;
-    return async (id, i) => {
-      const isNew = !used.has(id);
-      used.add(id);
-      return isNew && (await claims.claimCallId(id, digestOf(place))) ? id : uniqueCallId(id, `${place} ${i}`);
+    // A prompt may vary between the runs of a node, so those of equal length are told apart by their order.
+    const shared = `${nodeOf(metadata)} ${prompt.length} ${index}`;
+    const digest = digestOf([shared, prompt.map((message) => Object(message).content ?? message)]);
+    const numbers = places.getOrInsert(shared, new Map());
+    const isFirst = !numbers.has(digest);
+    const number = numbers.getOrInsert(digest, Math.max(-1, ...numbers.values()) + 1);
+    // A node that restarts may skip an earlier call, so the first number of a prompt counts.
+    let recorded: Promise<number> | undefined;
+    return {
+      async separate(id, i) {
+        const isNew = !used.has(id);
+        used.add(id);
+        recorded ??= claims.firstValue(`prompt ${digest}`, number);
+        const own = await recorded;
+        numbers.set(digest, own);
+        const place = own === 0 ? shared : `${shared} #${own}`;
+        const claim = digestOf(place);
+        const isKept = isNew && (await claims.firstValue(`tool call ${digestOf(id)}`, claim)) === claim;
+        return isKept ? id : uniqueCallId(id, `${place} ${i}`);
+      },
+      [Symbol.dispose]() {
+        if (isFirst && recorded === undefined) numbers.delete(digest);
+      },
     };
   };
 }
@@ -50,14 +74,16 @@ function separatorsHere(): ((prompt: readonly BaseMessage[], index: number) => S
 export const separatingCallIds = (generate: Generate): Generate =>
   async function (prompts, ...rest) {
     const separatorOf = separatorsHere();
+    if (separatorOf === undefined) return generate.call(this, prompts, ...rest);
+    using open = new DisposableStack();
+    const separators = (prompts as BaseMessage[][]).map((prompt, i) => open.use(separatorOf(prompt, i)));
     const result = (await generate.call(this, prompts, ...rest)) as LLMResult;
-    if (separatorOf === undefined) return result;
     const generations = result.generations.map(async ([first, ...others], i) => {
       if (first === undefined) return [];
       const answer = (first as ChatGeneration).message as AIMessage;
       const given = idsIn(answer);
       if (given.length === 0) return [first, ...others];
-      const own = await Promise.all(given.map(separatorOf((prompts as BaseMessage[][])[i]!, i)));
+      const own = await Promise.all(given.map(separators[i]!.separate));
       const message = withIds(answer, given, own);
       return [message === answer ? first : { ...first, message }, ...others];
     });
@@ -74,13 +100,13 @@ export const separatingStreamedIds = (stream: Generate): Generate =>
     return (async function* () {
       // biome-ignore lint/complexity/useLiteralKeys: The method is protected.
       const prompt = BaseChatModel['_convertInputToPromptValue'](input as BaseLanguageModelInput).toChatMessages();
-      const separate = separatorOf(prompt, 0);
+      using separator = separatorOf(prompt, 0);
       const known = new Map<string, Promise<string>>();
       for await (const chunk of chunks) {
         const calls = chunk.tool_call_chunks?.filter(({ id }) => id) ?? [];
         const given = calls.map(({ id }) => id!);
         const own = calls.map(({ id, index }) =>
-          known.getOrInsertComputed(`${index} ${id}`, () => separate(id!, known.size)),
+          known.getOrInsertComputed(`${index} ${id}`, () => separator.separate(id!, known.size)),
         );
         yield withIds(chunk, given, await Promise.all(own));
       }
@@ -94,12 +120,12 @@ export function separatingEventIds(): (prompt: readonly BaseMessage[], events: E
   const separatorOf = separatorsHere();
   return async function* (prompt, events) {
     if (separatorOf === undefined) return yield* events;
-    const separate = separatorOf(prompt, 0);
+    using separator = separatorOf(prompt, 0);
     const known = new Map<number, Promise<string>>();
     const withOwnId = async <Block extends object>(block: Block, index: number): Promise<Block> => {
       const { type, id } = Object(block);
       if (!id || !/^(invalid_)?tool_call(_chunk)?$/.test(type)) return block;
-      return { ...block, id: await known.getOrInsertComputed(index, () => separate(id, known.size)) };
+      return { ...block, id: await known.getOrInsertComputed(index, () => separator.separate(id, known.size)) };
     };
     for await (const event of events) {
       if (event.event === 'content-block-start' || event.event === 'content-block-finish')

@@ -19,9 +19,9 @@ export function otherCopies(): string[] {
     if (existsSync(join(folder, CORE, 'dist'))) copies.add(realpathSync(join(folder, CORE)));
     for (const each of packagesIn(folder)) search(join(each, 'node_modules'));
   };
-  const files = [__filename, join(process.cwd(), 'package.json'), process.argv[1] ?? []].flat();
-  for (const file of files.filter(existsSync))
-    for (const modules of createRequire(realpathSync(file)).resolve.paths(CORE) ?? []) search(modules);
+  const programs = process.argv.slice(1, 2).filter(existsSync);
+  for (const file of [__filename, join(process.cwd(), 'package.json'), ...programs.map((each) => realpathSync(each))])
+    for (const modules of createRequire(file).resolve.paths(CORE) ?? []) search(modules);
   copies.delete(dirname(require.resolve(`${CORE}/package.json`)));
   return [...copies];
 }

@@ -60,7 +60,15 @@ it.each([
   expect(partner.count('SendMessage')).toBe(1);
 });
 
+it('keeps a large result for the next attempt', async () => {
+  const text = 'x'.repeat(100_000);
+  await responding(taskIn('COMPLETED', text));
+  failCharge();
+  expect(await fleet.client.result(await submit())).toMatchObject({ text });
+});
+
 it('fails permanently if a result was too large to keep, and is lost', async () => {
+  await fleet.connect({ MUSTER_MAX_PAYLOAD: '70000', MUSTER_MAX_VALUE: '70000' });
   const partner = await responding(taskIn('COMPLETED', 'x'.repeat(100_000)));
   failCharge();
   expect(await fleet.client.outcome(await submit())).toMatchObject({

@@ -12,7 +12,10 @@ import { PRICES } from './fleet.js';
 jest.setTimeout(180_000);
 
 it('buys and charges each answer of an escalation once, and then deletes its receipts', async () => {
-  const [w, server] = [await world(), await modelServer(({ model }) => (model === 'large' ? '{"stars":4}' : 'Good'))];
+  const w = await world();
+  // The installation has no blob store, and once() could not record so large a value.
+  const server = await modelServer(({ model }) => (model === 'large' ? '{"stars":4}' : 'Good').padEnd(100_000));
+  expect(await w.client.instance.values.maxInStore()).toBeUndefined();
   let child: ChildProcess | undefined;
   const start = (kill: object): ChildProcess => {
     const given = JSON.stringify({ settings: w.settings, baseURL: server.url, prices: PRICES, ...kill });

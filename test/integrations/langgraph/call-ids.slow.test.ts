@@ -70,6 +70,19 @@ const GRAPHS: Record<string, (model: Cashier) => Graph> = {
       return { messages };
     });
   },
+  'a new prompt for each round, in one node that fails and then skips the first'(model) {
+    const failed = new Set<string>();
+    return oneNode(async ({ messages }) => {
+      const { text } = messages.at(-1)!;
+      for (const round of JSON.parse(text).slice(failed.has(text) ? 1 : 0)) {
+        const answer = await model.invoke([new HumanMessage(JSON.stringify([round]))]);
+        for (const call of answer.tool_calls!)
+          await model.pay.invoke({ ...call, type: 'tool_call' }, { toolCallId: call.id } as never);
+      }
+      if (failed.size < failed.add(text).size) throw new Error('Overloaded');
+      return {};
+    });
+  },
   'a new conversation for each round'(model) {
     const inner = createAgent({ model, tools: [model.pay] });
     return oneNode(async ({ messages }) => {

@@ -187,10 +187,6 @@ class ModelCall:
         """Set it if reasoning has arrived, of which a stream shows only a summary."""
         self.has_full_context = False
         """Set by end() if the answer ran out of room that no setting of the call can add."""
-        self.may_repeat = False
-        """Set it if the caller asks again when end() sets `must_repeat`."""
-        self.must_repeat = False
-        """A budget has cut off the answer, and the task has waited for a larger one."""
         self._attempt = attempt
         self._on_wait: Callable[[], Awaitable[None]] | None = None
         self._lasting_key: str | None = None
@@ -320,7 +316,6 @@ class ModelCall:
             return await self._settle(usage, is_cut_off)
 
     async def _settle(self, usage: Usage | None, is_cut_off: bool) -> Charge:
-        self.must_repeat = False
         if (await self._end(usage, None)).get("lacks_price"):
             raise self._price_unknown(usage.tier if usage else None)
         self._judge(is_cut_off)
@@ -338,26 +333,16 @@ class ModelCall:
                 "Next: set `max_tokens` to the length that you accept."
             )
         if "uncapped" in self._grant:
-            if self._attempt.requester is None and await self._waits_for(self._grant["uncapped"]):
-                self.must_repeat = True
-                return self.charge
+            if self._attempt.requester is None:
+                # The API refuses this, and so announces that the budget has stopped the task.
+                key = {"key": self._call["key"]}
+                await self._attempt.call("reserve", {**key, "amounts": self._grant["uncapped"], "wait_seconds": 0})
+                await self._attempt.call("unreserve", key)
             raise BudgetSpent(f"The budget has cut off an answer of model '{self._model.name}'. Next: raise it.")
         raise self._failed(
             f"its answer is longer than {self._limit} tokens, the default limit under a budget. "
             "Next: set `max_tokens` to allow more."
         )
-
-    async def _waits_for(self, amounts: Mapping[str, float]) -> bool:
-        """The API refuses these amounts, and so announces that the budget has stopped the task, or suspends it."""
-        key, others = {"key": self._call["key"]}, work_beside()
-        stays = self.may_repeat and waits_in_memory(others)
-        body = {**key, "amounts": amounts, "wait_seconds": 0, "may_suspend": not stays}
-        answer = await self._attempt.call("reserve", body)
-        has_waited = "would_suspend" in answer
-        if has_waited and others is not None:
-            await suspend_for_budget(self._attempt, others, "reserve", body)
-        await self._attempt.call("unreserve", key)
-        return has_waited
 
     def _failed(self, why: str) -> MusterError:
         return MusterError(f"The call to model '{self._model.name}' failed: {why}", code="MODEL_CALL_FAILED")

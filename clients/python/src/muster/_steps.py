@@ -123,6 +123,7 @@ class Steps:
         self._caught: list[str] = []
         self._news = asyncio.Event()
         """A step has begun, or its code has ended, since the last turn."""
+        self._polls: list[asyncio.Event] = []
         self._tasks: set[asyncio.Task[Any]] = set()
         self._driver: asyncio.Task[None] | None = None
         self._numbered: dict[str, object] = {}
@@ -266,6 +267,12 @@ class Steps:
         """The reverse of abandon()."""
         if name not in self._open and not self.begun[name].completion.done():
             self._admit(self.begun[name])
+
+    async def poll(self) -> None:
+        """Returns when the API has been asked for the next completions, which expects() then shows."""
+        self._polls.append(is_answered := asyncio.Event())
+        self._news.set()
+        await is_answered.wait()
 
     def expects(self, name: str) -> bool:
         """Whether the replay has yet to deliver the end of this step."""
@@ -493,7 +500,11 @@ class Steps:
             await self.attempt.output.flush()
         if self._news.is_set():
             self._news.clear()
-            return self._accept(await self._take_turn({"mode": "poll"}))
+            polls, self._polls = self._polls, []
+            is_idle = self._accept(await self._take_turn({"mode": "poll"}))
+            for each in polls:
+                each.set()
+            return is_idle
         if len(self._open) == self._running_count:
             await self._news.wait()
             return False

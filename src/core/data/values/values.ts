@@ -65,14 +65,15 @@ export interface ValuesDeps {
 
 export class Values {
   readonly #deps: ValuesDeps;
-  readonly #maxInline: number;
+  /** The maximum size of a value outside the blob store, in bytes. */
+  readonly maxInline: number;
   readonly #threshold: number;
   #hasSeenStore = false;
 
   constructor(deps: ValuesDeps) {
     this.#deps = deps;
-    this.#maxInline = deps.config.MUSTER_MAX_PAYLOAD;
-    this.#threshold = Math.min(deps.config.MUSTER_BLOB_THRESHOLD ?? this.#maxInline, this.#maxInline);
+    this.maxInline = deps.config.MUSTER_MAX_PAYLOAD;
+    this.#threshold = Math.min(deps.config.MUSTER_BLOB_THRESHOLD ?? this.maxInline, this.maxInline);
   }
 
   /** Whether this JSON belongs in the blob store, if there is one. */
@@ -86,19 +87,19 @@ export class Values {
     // A directory that this process has seen and no longer sees is unavailable, and worth waiting for.
     if (!this.#hasSeenStore && !(await blobs().available())) return undefined;
     this.#hasSeenStore = true;
-    return Math.max(config.MUSTER_MAX_VALUE, this.#maxInline);
+    return Math.max(config.MUSTER_MAX_VALUE, this.maxInline);
   }
 
   /** The maximum size of a value, in bytes. */
   async maxBytes(): Promise<number> {
-    return (await this.maxInStore()) ?? this.#maxInline;
+    return (await this.maxInStore()) ?? this.maxInline;
   }
 
   /** Rejects with PAYLOAD_TOO_LARGE if the value can be stored neither inline nor as a blob. */
   async checkSize(what: string, json: string): Promise<void> {
-    if (!exceeds(json, this.#maxInline)) return;
+    if (!exceeds(json, this.maxInline)) return;
     const max = await this.maxInStore();
-    if (max === undefined) throw PayloadTooLarge(what, Buffer.byteLength(json), this.#maxInline);
+    if (max === undefined) throw PayloadTooLarge(what, Buffer.byteLength(json), this.maxInline);
     if (exceeds(json, max)) throw ValueTooLarge(what, Buffer.byteLength(json), max);
   }
 
@@ -129,7 +130,7 @@ export class Values {
       return (await this.maxInStore()) === undefined ? undefined : await this.put(root, json);
     } catch (error) {
       // NO_BLOB_STORE: Redis has lost the location of the store.
-      if (exceeds(json, this.#maxInline) && propertyOf(error, 'code') !== 'NO_BLOB_STORE') throw error;
+      if (exceeds(json, this.maxInline) && propertyOf(error, 'code') !== 'NO_BLOB_STORE') throw error;
       reportFailure(this.#deps.emitter, 'store a large value', error);
       return undefined;
     }

@@ -10,7 +10,7 @@ import type { Clock } from '../../../base/time/clock.js';
 import type { Values } from '../../data/values/values.js';
 import type { Emitter } from '../../emitter.js';
 import { LeaseLost } from '../../queue/task/errors.js';
-import { CALL, MAX_CALLS } from '../../queue/task/rules/reserved-keys.js';
+import { MAX_CALLS } from '../../queue/task/rules/reserved-keys.js';
 import type { EffectStore, OnceAnswer } from '../../tasks/effects/store.js';
 import { decodeValue, encodeEffect, type Stored } from '../../workflows/engine/values.js';
 import type { SavedFiles } from '../../workflows/histories/saved-files.js';
@@ -110,14 +110,19 @@ export class Effects {
     const idempotencyKey = `${id}/${key}`;
     const run = () => enclosing.run([...(enclosing.getStore() ?? []), idempotencyKey], act, idempotencyKey);
     const value = await (workspace === undefined ? run() : workspace.run(idempotencyKey, run));
-    return this.#read(await this.record(key, value, workspace));
+    return this.#read(await this.#record(key, value, MAX_BYTES, workspace));
+  }
+
+  /** For an answer that a library has paid for. It may be as large as the result of a step or task. */
+  record(key: string, value: unknown): Promise<string> {
+    return this.#record(key, value, this.#deps.values.maxInline);
   }
 
   /** Stores the result of an effect that has run, unless the key has one. Resolves to the one that counts, encoded. */
-  async record(key: string, value: unknown, workspace?: Workspace): Promise<string> {
+  async #record(key: string, value: unknown, maxWithoutBlobs: number, workspace?: Workspace): Promise<string> {
     const { id } = this.#deps;
     const result = encode(value, `What once('${key}') of task '${id}' returned`);
-    let stored = exceeds(result, MAX_BYTES) ? await this.#shrink(key, value, result) : result;
+    let stored = exceeds(result, MAX_BYTES) ? await this.#shrink(key, value, result, maxWithoutBlobs) : result;
     const saving = workspace?.save(`${id}/${key}`, workspace.isNamedIn(result));
     if (saving !== undefined) {
       const { files, failure } = await saving;
@@ -136,13 +141,12 @@ export class Effects {
   }
 
   /** What the task store records in place of a result above MAX_BYTES. */
-  async #shrink(key: string, value: unknown, result: string): Promise<string> {
+  async #shrink(key: string, value: unknown, result: string, maxWithoutBlobs: number): Promise<string> {
     const { id, root, values } = this.#deps;
     const max = await this.#throughOutages(() => values.maxInStore());
     if (max !== undefined && !exceeds(result, max))
       return BLOB + JSON.stringify(await this.#throughOutages(() => values.put(root, result)));
-    // A library's record, such as a model's answer, may be as large as the result of the step that it precedes.
-    if (key.startsWith(CALL) && !exceeds(result, await this.#throughOutages(() => values.maxBytes()))) return result;
+    if (!exceeds(result, maxWithoutBlobs)) return result;
     // The effect has run, so a result that fits only as plain JSON is recorded in that form rather than rejected.
     const plain = result.startsWith(TYPED) && jsonLoss(value) === undefined ? JSON.stringify(value) : result;
     if (!exceeds(plain, MAX_BYTES)) return plain;

@@ -97,6 +97,10 @@ _WRAPPERS: list[tuple[Any, str, Callable[..., Any]]] = [
     (ToolNode, "_arun_one", _turn_tools.arun_one),
     (BaseChatModel, "_generate_with_cache", _call_ids.generate),
     (BaseChatModel, "_agenerate_with_cache", _call_ids.agenerate),
+    (BaseChatModel, "stream", _call_ids.stream),
+    (BaseChatModel, "astream", _call_ids.astream),
+    (BaseChatModel, "_iter_v2_events", _call_ids.events),
+    (BaseChatModel, "_aiter_v2_events", _call_ids.aevents),
 ]
 
 

@@ -35,7 +35,10 @@ _FUNCTIONS: dict[Any, dict[str, str]] = {
         "_parse_input": "self input",
         "_combine_tool_outputs": "self outputs input_type",
     },
-    BaseChatModel: {"_generate_with_cache": "self messages", "_agenerate_with_cache": "self messages"},
+    BaseChatModel: {
+        **dict.fromkeys(["_generate_with_cache", "_agenerate_with_cache"], "self messages"),
+        **dict.fromkeys(["_iter_v2_events", "_aiter_v2_events"], "self messages run_manager stream"),
+    },
     Command: {"_update_as_tuples": "self"},
 }
 """With their first parameters."""

@@ -14,7 +14,6 @@ from .._attempt import Stopping
 from .._context import Context
 from .._failure import failure_of, is_outage
 from .._json import present
-from .._loop import unobserved
 from .._step_errors import causes_of
 from ..errors import NonRetryable, WaitTimeout
 from ._answers import (
@@ -36,8 +35,6 @@ _QUESTIONS = "questions"
 _FAILED = "failed"
 """A note: the nodes that have failed the latest attempt after reading answers."""
 _MAX_CHANGES = 3
-_GATHER = 0.1
-"""How long to wait for further answers. Each delivery runs all interrupted nodes again."""
 
 Deaths = Callable[[], Awaitable[int]]
 """Reads how often the task was dead-lettered."""
@@ -135,11 +132,13 @@ class Questions:
         try:
             _, pending = await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
             self.is_waiting = False
-            with unobserved():
-                while pending:
-                    done, pending = await asyncio.wait(pending, timeout=_GATHER)
-                    if not done and not any(self._is_decided(waits[each]) for each in pending):
-                        break
+            # Each delivery runs all interrupted nodes again, and one whose answer is no must not run unguarded.
+            while pending:
+                await self._steps.poll()
+                if not (answered := {each for each in pending if self._is_decided(waits[each])}):
+                    break
+                await asyncio.wait(answered)
+                pending -= answered
             decided = [(each, self._steps.output_of(wait.result())) for wait, each in waits.items() if wait.done()]
         finally:
             for wait in waits:

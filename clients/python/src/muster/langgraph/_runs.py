@@ -28,6 +28,8 @@ class Node:
     model_calls: int = 0
     effects: Counter[str] = field(default_factory=Counter)
     """The tools, tasks and calls of once() and ask() that it has begun."""
+    prompt_numbers: dict[str, dict[str, int]] = field(default_factory=dict)
+    """By place and digest: those of its model calls that are running, or have asked for tools. See _call_ids.py."""
     asks: Counter[str] = field(default_factory=Counter)
     called: list[tuple[str, str]] = field(default_factory=list)
     """The capability and the step of each call of ask(), in order."""

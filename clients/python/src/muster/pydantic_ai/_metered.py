@@ -106,7 +106,6 @@ class Metered(WrapperModel):
         model_request_parameters: ModelRequestParameters,
     ) -> ModelResponse:
         call = self._call(messages, model_settings, model_request_parameters)
-        call.may_repeat = True
         while True:
             settings = await self._begin(call, model_settings)
             try:
@@ -117,8 +116,7 @@ class Metered(WrapperModel):
                     raise
             else:
                 await self._end(call, response, may_fall_back=self._has_fallback)
-                if not call.must_repeat:
-                    return response
+                return response
 
     @asynccontextmanager
     async def request_stream(
@@ -200,10 +198,7 @@ class Metered(WrapperModel):
                     raise
                 self._note("unavailable", call.charge, None)
                 raise ModelAPIError(self.model_name, str(error)) from error
-        if call.must_repeat:
-            self._note("unavailable", call.charge, None)
-        else:
-            self._note("answered", call.charge, response)
+        self._note("answered", call.charge, response)
 
     async def _fail(self, call: ModelCall, error: BaseException, partial: ModelResponse | None) -> bool:
         has_output = partial is not None and bool(partial.parts)
