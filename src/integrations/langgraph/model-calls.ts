@@ -50,7 +50,10 @@ export function describeCall(
       name: firstText(metadata.ls_model_name, parameters.model, parameters.model_name) ?? provider,
       url: firstText(setting('configuration', 'baseURL'), setting('anthropic_api_url'), setting('base_url')),
     },
-    prompt: describePrompt(blocks as Fields[], messages.length, { ...parameters, ls_max_tokens: metadata.ls_max_tokens }),
+    prompt: describePrompt(blocks as Fields[], messages.length, {
+      ...parameters,
+      ls_max_tokens: metadata.ls_max_tokens,
+    }),
   };
 }
 

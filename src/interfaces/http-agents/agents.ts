@@ -44,7 +44,14 @@ import type { OutcomeOptions, RecentOutcome } from '../../core/worker/outcomes/c
 import { readOutcomes } from '../../core/worker/outcomes/read.js';
 import { type HandoffAsked, Handoffs } from '../../modules/collaboration/handoffs/client.js';
 import { type AttemptTask, AttemptTasks } from './attempt-tasks.js';
-import { type HttpAttempt, HttpBudgets, type HttpReservation, type HttpUsage, type Remaining, type SuspensionTerms } from './budget.js';
+import {
+  type HttpAttempt,
+  HttpBudgets,
+  type HttpReservation,
+  type HttpUsage,
+  type Remaining,
+  type SuspensionTerms,
+} from './budget.js';
 import { type ClaimRequest, HttpClaims } from './claims.js';
 import { HeldDeliveries } from './held-deliveries.js';
 import { type HttpLockOptions, HttpLocks, type LockingAttempt, type ReleaseOptions } from './locks.js';

@@ -26,7 +26,12 @@ interface Caller extends HttpPayer {
 }
 
 /** Only a running attempt may begin a call. Rejects with LEASE_LOST. */
-export async function callingAttempt(instance: Instance, attempt: AttemptRef, begins: boolean, outlastsAttempt?: boolean): Promise<Caller> {
+export async function callingAttempt(
+  instance: Instance,
+  attempt: AttemptRef,
+  begins: boolean,
+  outlastsAttempt?: boolean,
+): Promise<Caller> {
   const agents = httpAgentsOf(instance);
   const task = begins ? (await agents.running(attempt)).task : await agents.ran(attempt);
   return {

@@ -233,7 +233,10 @@ const settlement = takes(
 const unreserve = takes('ReservationRelease', fence.extend({ key: reservationKey }));
 const left = gives(
   'BudgetLeft',
-  z.strictObject({ left: z.record(z.string(), z.number()).meta({ description: 'The remaining budget, by unit.' }), ...deferral }),
+  z.strictObject({
+    left: z.record(z.string(), z.number()).meta({ description: 'The remaining budget, by unit.' }),
+    ...deferral,
+  }),
 );
 
 const ERRORS = ['TASK_NOT_FOUND', 'LEASE_LOST'];

@@ -67,7 +67,8 @@ export const operations = [
     'endModelCall',
     'Charge the usage of a model call, and release its reservation',
     takes('ModelCallEnd', ofAttempt.extend(end.shape)),
-    async (_, attempt, call, __, instance) => endCall(instance, await callingAttempt(instance, attempt, false, call.outlasts_attempt), call),
+    async (_, attempt, call, __, instance) =>
+      endCall(instance, await callingAttempt(instance, attempt, false, call.outlasts_attempt), call),
     { output: charge, answer: 'What was charged.' },
   ),
   operation({

@@ -72,7 +72,10 @@ const STREAMS = {
     { type: 'response.completed', response: { model: 'gpt-4o', usage: { input_tokens: 500, output_tokens: 100 } } },
   ],
   messages: [
-    { type: 'message_start', message: { usage: { input_tokens: 100, cache_read_input_tokens: 400, output_tokens: 1 } } },
+    {
+      type: 'message_start',
+      message: { usage: { input_tokens: 100, cache_read_input_tokens: 400, output_tokens: 1 } },
+    },
     { type: 'message_delta', delta: {}, usage: { output_tokens: 100 } },
   ],
   'unreported/completions': [TEXT_EVENT],

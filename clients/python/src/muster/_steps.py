@@ -344,7 +344,7 @@ class Steps:
     def skip_replay(self, is_working: Callable[[], bool], has_running_code: Callable[[], bool]) -> None:
         """For code that resumes from its own state, and does not reach finished steps again, such as a graph.
 
-        The task is not suspended while `is_working`, and stays in memory if it is suspended while it `has_running_code`.
+        The task is not suspended while `is_working`. It waits in memory while it `has_running_code`.
         """
         self._gap = 0
         self.is_replayed = False
