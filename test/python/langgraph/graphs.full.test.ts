@@ -154,7 +154,7 @@ describe('ask()', () => {
     await suspended(task);
     stage.release();
     expect(await resultOf(task)).toEqual({ log: ['released', 'busy'] });
-    expect([stage.did(task).sort(), stage.asked.get(task.id)]).toEqual([['asks', 'asks', 'busy'], [{ at: 'async' }]]);
+    expect([stage.did(task).sort(), stage.asked.get(task.id)]).toEqual([['asks', 'busy'], [{ at: 'async' }]]);
   });
 
   together('returns the result that the approver has seen, although its input varies', async () => {
