@@ -156,6 +156,7 @@ def test_a_no_holds_beside_another_decision(muster_world: World, approved: Any, 
             muster_world.client.approve(task, key=each.key, data=each.question == approved)
         else:
             muster_world.client.refuse(task, "Fraud", key=each.key)
+        muster_world.advance(5)
     with deployed(graph):
         assert error_of(muster_world, task) == ("QUESTION_REFUSED" if refuses else "GRAPH_CHANGED")
     assert set(did) <= {approved}
@@ -199,17 +200,6 @@ def test_a_gathered_subgraph_finishes_beside_one_that_stops(muster_world: World,
         if stop == "asks":
             muster_world.client.approve(task, key=key_of(muster_world, "Mail?"))
         assert (muster_world.result(task), did) == ({"log": []}, ["pay"])
-
-
-def test_the_fixture_restarts_a_node_after_a_short_wait(muster_world: World) -> None:
-    def asks(state: Any) -> None:
-        did.append("before")
-        ask_sync("pay", {})
-        did.append("after")
-
-    with deployed(parallel(asks=asks)):
-        muster_world.result(muster_world.client.submit("graph", {"log": []}))
-    assert did == ["before", "pay", "before", "after"]
 
 
 def test_a_function_that_cannot_take_the_input_is_the_context_itself(muster_world: World) -> None:
@@ -322,6 +312,31 @@ def test_nodes_finish_beside_a_spent_budget(muster_world: World, style: str, whe
         muster_world.until(lambda: client.task(task)["status"] in ("dead", "suspended"))
         httpx.post(f"{muster_world.url}/api/v1/budgets/{task}/raise", json=LARGER_BUDGET).raise_for_status()
         assert (muster_world.result(task), did) == ({"log": ["Hi", "Hi"]}, ["pay"])
+
+
+def test_a_node_that_waits_in_ask_does_not_restart(muster_world: World) -> None:
+    def asks(state: Any) -> Any:
+        pay()
+        return {"log": [ask_sync("quote", len(did))]}
+
+    with deployed(parallel(asks=asks)):
+        task = muster_world.client.submit("graph", {"log": []})
+        muster_world.until(lambda: muster_world.client.task(task)["status"] == "suspended")
+        muster_world.fake("quote", 7)
+        assert (muster_world.result(task), did) == ({"log": [7]}, ["pay"])
+
+
+def test_a_node_that_waits_for_a_larger_budget_does_not_restart(muster_world: World) -> None:
+    async def calls(state: Any) -> Any:
+        pay()
+        return {"log": [(await Provider().ainvoke("Hello")).text]}
+
+    with deployed(parallel(first=calls, second=calls)):
+        client = muster_world.client
+        task = client.submit("graph", {"log": []}, budget={"tokens": 1}, on_budget_spent="ask")
+        muster_world.until(lambda: client.task(task)["status"] == "suspended")
+        httpx.post(f"{muster_world.url}/api/v1/budgets/{task}/raise", json=LARGER_BUDGET).raise_for_status()
+        assert (muster_world.result(task), did) == ({"log": ["Hi", "Hi"]}, ["pay", "pay"])
 
 
 class Router(Provider):
@@ -489,6 +504,10 @@ class Cashier(BaseChatModel):
         calls = [{"id": "call_0", "name": "pay_to", "args": {"payee": payee}}] if len(messages) < 5 else []
         return ChatResult(generations=[ChatGeneration(message=AIMessage("", tool_calls=calls))])
 
+    def _stream(self, messages: Any, *args: Any, **options: Any) -> Any:
+        parts: Any = [{"id": "call_0", "name": "pay_to", "args": "{}", "index": 0}]
+        yield ChatGenerationChunk(message=AIMessageChunk("", tool_call_chunks=parts))
+
 
 @pytest.mark.parametrize("is_async", [False, True])
 def test_calls_with_a_reused_id_each_have_one_effect(muster_world: World, is_async: bool) -> None:
@@ -516,3 +535,37 @@ def test_calls_with_a_reused_id_each_have_one_effect(muster_world: World, is_asy
     with deployed(parallel(work=on_loop if is_async else in_thread)):
         muster_world.result(muster_world.client.submit("graph", {"log": []}))
     assert did == ["ann 1", "ann 3", "bob 1", "bob 3"]
+
+
+async def streamed(prompt: str) -> Any:
+    return functools.reduce(operator.add, [chunk async for chunk in Cashier().astream(prompt)])
+
+
+async def from_events(prompt: str) -> Any:
+    return await (await Cashier().astream_events(prompt, version="v3"))
+
+
+WAYS_TO_ASK: dict[str, Callable[[str], Any]] = {
+    "ainvoke": Cashier().ainvoke,
+    "astream": streamed,
+    "astream_events": from_events,
+    "stream": lambda prompt: asyncio.to_thread(lambda: functools.reduce(operator.add, Cashier().stream(prompt))),
+    "stream_events": lambda prompt: asyncio.to_thread(lambda: Cashier().stream_events(prompt, version="v3").output),
+}
+
+
+@pytest.mark.parametrize("ask", WAYS_TO_ASK.values(), ids=WAYS_TO_ASK.keys())
+def test_prompts_of_equal_length_have_their_own_ids_in_every_run_of_a_node(muster_world: World, ask: Any) -> None:
+    unpaid = ["ann", "bob"]
+
+    async def work(state: Any) -> None:
+        for name in unpaid:
+            id = (await ask(name)).tool_calls[0]["id"]
+            await task_context().once(f"pay {id}", did.append, name)
+        if unpaid.pop(0) == "ann":
+            unpaid.append("cy")
+            raise ConnectionError("down")
+
+    with deployed(parallel(work=work)):
+        muster_world.result(muster_world.client.submit("graph", {"log": []}))
+    assert did == ["ann", "bob", "cy"]
