@@ -34,6 +34,7 @@ const figures = {
   ...require('./figures/streams.cjs'),
   ...require('./figures/standing.cjs'),
   ...require('./figures/load.cjs'),
+  ...require('./figures/commands.cjs'),
   ...require('./figures/doors.cjs'),
   ...require('./figures/fleets.cjs'),
   ...require('./figures/capabilities.cjs'),
