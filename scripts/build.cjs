@@ -17,6 +17,7 @@ const { join, sep } = require('node:path');
 const { buildSync } = require('esbuild');
 const { buildForBundlers } = require('./build/bundler.cjs');
 const { buildChunks, removeOtherMaps } = require('./build/chunks.cjs');
+const { buildCommandPack } = require('./build/command-pack.cjs');
 const { buildDashboard } = require('./build/dashboard.cjs');
 const { buildOpenTelemetry, noticeOf } = require('./build/opentelemetry.cjs');
 
@@ -42,6 +43,7 @@ try {
   forwardPrograms();
   buildForBundlers(src, fresh);
   buildOpenTelemetry(src, fresh);
+  buildCommandPack(root, fresh);
   buildChunks(fresh);
   if (!withAllMaps) removeOtherMaps(fresh);
   buildSamples();
@@ -84,12 +86,15 @@ function embedInterpreter(module) {
   writeFileSync(`${module}.LICENSES.txt`, noticeOf(join(root, 'node_modules/wasmoon-lua5.1')));
 }
 
-/** Every script that changes or reads tasks includes the prelude. */
+/** A script is a file that no other includes. */
 function embedDigests(file) {
   const { TEXTS } = require(join(fresh, 'base/redis/lua.js'));
-  const { loadScript } = require(join(fresh, 'base/redis/script.js'));
-  const paths = Object.keys(TEXTS).filter((path) => /^-- @include (\S+\/)?prelude$/m.test(TEXTS[path]));
-  const digests = Object.fromEntries(paths.map((path) => [path, loadScript('', path).digest]));
+  const { ALL_HOOKS } = require(join(fresh, 'base/redis/hooks.js'));
+  const { includedBy } = require(join(fresh, 'base/redis/includes.js'));
+  const { digestsOf } = require(join(fresh, 'base/redis/script.js'));
+  const included = new Set(Object.entries(TEXTS).flatMap(([path, text]) => includedBy(path, text)));
+  const paths = Object.keys(TEXTS).filter((path) => !included.has(path) && path !== ALL_HOOKS);
+  const digests = Object.fromEntries(paths.map((path) => [path, digestsOf(path)]));
   writeFileSync(file, `exports.BUILT_DIGESTS = ${JSON.stringify(digests, null, 2)};\n`);
 }
 

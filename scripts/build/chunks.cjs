@@ -4,6 +4,17 @@
 const { globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } = require('node:fs');
 const { join, posix, sep } = require('node:path');
 const { transformSync } = require('esbuild');
+const {
+  exportedNames,
+  IMPORT,
+  LOADER,
+  MAP_COMMENT,
+  moduleGraph,
+  REQUIRE,
+  resolveFrom,
+  specifierOf,
+  USES_OWN_PATH,
+} = require('./modules.cjs');
 
 const FOLDER = 'chunks';
 /** What a process loads in each step, in their order. A module belongs to the first step that imports it. */
@@ -18,30 +29,6 @@ const LEASE_THREAD = 'core/worker/lease/lease-thread.js';
 const SUBMITTER = 'app/client/connect.js';
 /** What these load stays in its own files, so that a bundle for browsers contains no chunk. */
 const BROWSER_ENTRIES = ['interfaces/client/index.js', 'integrations/chat/browser/index.js'];
-
-const REQUIRE = /\brequire\(["'](\.[^"']+)["']\)/g;
-/** The forms in which tsc emits an import declaration. Any other require() loads on first use. */
-const IMPORT = /^(?:(?:const|var) \w+ = (?:\w+\()?)?require\("(\.[^"]+)"\)/gm;
-const EXPORT = /\bexports\.([\w$]+) = |^Object\.defineProperty\(exports, "([\w$]+)"/gm;
-const USES_OWN_PATH = /\b(__dirname|__filename|require\.(resolve|main))\b/;
-const MAP_COMMENT = /^\/\/# sourceMappingURL=.*\n?/m;
-
-/** Like require(), it returns the unfinished exports in a cycle, and forgets a module that throws. */
-const LOADER = `const moduleFunctions = Object.values(MODULES);
-const loadedModules = [];
-function loadModule(id) {
-  if (loadedModules[id] !== undefined) return loadedModules[id];
-  loadedModules[id] = {};
-  try {
-    moduleFunctions[id].call(undefined, loadedModules[id]);
-  } catch (error) {
-    loadedModules[id] = undefined;
-    throw error;
-  }
-  return loadedModules[id];
-}
-module.exports = loadModule;
-`;
 
 exports.buildChunks = function buildChunks(dist) {
   const read = (path) => readFileSync(join(dist, path), 'utf8');
@@ -82,20 +69,11 @@ exports.removeOtherMaps = function removeOtherMaps(dist) {
   }
 };
 
-const resolveFrom = (path, specifier) => posix.join(posix.dirname(path), specifier);
-const specifierOf = (target, from) =>
-  posix.relative(posix.dirname(`/dist/${from}`), `/dist/${target}`).replace(/^(?!\.)/, './');
 const countLines = (text) => text.split('\n').length - 1;
 
 /** Returns the paths of each chunk's modules, by the path of the chunk. */
 function assignChunks(read) {
-  const targets = (path, pattern) =>
-    path.endsWith('.js') ? Array.from(read(path).matchAll(pattern), ([, each]) => resolveFrom(path, each)) : [];
-  const reachable = (entries, pattern) => {
-    const found = new Set(entries);
-    for (const path of found) for (const target of targets(path, pattern)) found.add(target);
-    return found;
-  };
+  const { targets, reachable } = moduleGraph(read);
   const forBrowsers = reachable(BROWSER_ENTRIES, REQUIRE);
   const forLeases = reachable([LEASE_THREAD], IMPORT);
   const forSubmitters = reachable([SUBMITTER], REQUIRE);
@@ -139,16 +117,20 @@ function joinModules(modules, chunk) {
   }
   // Not every tool reads a map with sections, so esbuild flattens it. It also removes the comments.
   const inline = Buffer.from(JSON.stringify({ version: 3, sections })).toString('base64');
-  return transformSync(`${code}};\n${LOADER}//# sourceMappingURL=data:application/json;base64,${inline}`, {
-    sourcemap: true,
-  });
+  return transformSync(
+    `${code}};\n${LOADER}module.exports = loadModule;\n//# sourceMappingURL=data:application/json;base64,${inline}`,
+    {
+      sourcemap: true,
+    },
+  );
 }
 
 /** Node finds the names that an ES module may import in the last line, which never runs. */
 function forwarder(text, path, { chunk, id }) {
-  const names = new Set([...text.matchAll(EXPORT)].map(([, assigned, defined]) => assigned ?? defined));
   return `"use strict";
 module.exports = require("${specifierOf(chunk, path)}")(${id});
-0 && (${[...names].map((name) => `exports.${name} = `).join('')}0);
+0 && (${exportedNames(text)
+    .map((name) => `exports.${name} = `)
+    .join('')}0);
 `;
 }

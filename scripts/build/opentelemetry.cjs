@@ -26,10 +26,17 @@ exports.buildOpenTelemetry = function buildOpenTelemetry(src, dist) {
   });
   // The declarations refer to packages that are not installed.
   rmSync(join(dist, `${MODULE}.d.ts`));
-  const folders = Object.keys(metafile.inputs).flatMap((file) => /.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file) ?? []);
-  const notices = [...new Set(folders)].sort().map((folder) => noticeOf(join(src, folder)));
-  writeFileSync(join(dist, `${MODULE}.LICENSES.txt`), notices.join('\n\n'));
+  writeFileSync(join(dist, `${MODULE}.LICENSES.txt`), noticesOf(metafile, src));
 };
+
+/** The licences of the packages in a bundle that esbuild made in `workingDir`. */
+function noticesOf(metafile, workingDir) {
+  const folders = Object.keys(metafile.inputs).flatMap((file) => /.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file) ?? []);
+  return [...new Set(folders)]
+    .sort()
+    .map((folder) => noticeOf(join(workingDir, folder)))
+    .join('\n\n');
+}
 
 /** A package may have a folder of licences. */
 const filesAt = (folder, path) =>
@@ -48,3 +55,4 @@ function noticeOf(folder) {
 }
 
 exports.noticeOf = noticeOf;
+exports.noticesOf = noticesOf;

@@ -15,9 +15,10 @@ it('the build has the same task scripts as the sources', () => {
 
 it('each digest in the build is that of the source which a process sends to Redis', () => {
   const program = `require('./dist/index.js');
-    const { loadScript } = require('./dist/base/redis/script.js');
+    const { loadReader, loadScript } = require('./dist/base/redis/script.js');
     const digests = Object.entries(require('./dist/base/redis/digests.js').BUILT_DIGESTS);
-    const wrong = digests.filter(([path, digest]) => require('node:crypto').hash('sha1', loadScript('', path).source) !== digest);
+    const sha = ({ source }) => require('node:crypto').hash('sha1', source);
+    const wrong = digests.filter(([path, { plain, reader }]) => sha(loadScript('', path)) !== plain || sha(loadReader('', path)) !== reader);
     JSON.stringify({ count: digests.length, wrong })`;
   const printed = execFileSync(process.execPath, ['-p', program], { cwd: join(__dirname, '../..'), encoding: 'utf8' });
   const { count, wrong } = JSON.parse(printed);

@@ -1,6 +1,6 @@
 // Writes events as log lines: JSON by pino, without secrets. The text and level of each line are declared with its
 // event, in the events.ts of the feature. By default the log goes to stderr, since the CLI prints its results to
-// stdout. pino is only loaded when a log is created.
+// stdout. pino is loaded for the first line, since many processes write none.
 
 import { splitTaskId } from '../../base/names.js';
 import type { LineLevel } from '../../base/telemetry/define-event.js';
@@ -68,8 +68,19 @@ function optional(name: string, value: unknown): Record<string, unknown> {
 export function createLog(options: LogOptions = {}): EventListener {
   const least = WEIGHT[options.level ?? 'info'];
   if (least === WEIGHT.silent) return function log() {};
+  let logger: import('pino').Logger | undefined;
+  const fields = redact(options.fields ?? {}) as Record<string, unknown>;
+  return function log(record: EventRecord): void {
+    const level = levelOf(record);
+    if (WEIGHT[level] < least) return;
+    logger ??= openLogger(options);
+    logger[level]({ time: record.at, ...fields, ...logLine(record) });
+  };
+}
+
+function openLogger(options: LogOptions): import('pino').Logger {
   const { pino } = require('pino') as typeof import('pino');
-  const logger = pino(
+  return pino(
     {
       level: options.level ?? 'info',
       base: null,
@@ -80,10 +91,4 @@ export function createLog(options: LogOptions = {}): EventListener {
     },
     both(stream(options.destination ?? 2, pino), options.also),
   );
-  const fields = redact(options.fields ?? {}) as Record<string, unknown>;
-  return function log(record: EventRecord): void {
-    const level = levelOf(record);
-    if (WEIGHT[level] < least) return;
-    logger[level]({ time: record.at, ...fields, ...logLine(record) });
-  };
 }

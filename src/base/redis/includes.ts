@@ -10,6 +10,16 @@ const DIRECTIVE = /^-- @(include|lazy|hook|policies) (.+)$/;
 
 export const resolveLua = (folder: string, name: string): string => (name.includes('/') ? name : `${folder}/${name}`);
 
+const folderOf = (path: string): string => path.slice(0, path.lastIndexOf('/'));
+
+/** The files that the file at `path` names in its directives. */
+export function includedBy(path: string, text: string): string[] {
+  return text.split(/\r?\n/).flatMap((line) => {
+    const [, directive, name = ''] = DIRECTIVE.exec(line) ?? [];
+    return directive === 'include' || directive === 'lazy' ? resolveLua(folderOf(path), name) : [];
+  });
+}
+
 /** The lines of the script that begins in the file `entry`, without shebangs and empty lines. */
 export function assemble(entry: string, read: (path: string) => string): SourceLine[] {
   const lines: SourceLine[] = [];
@@ -33,7 +43,7 @@ export function assemble(entry: string, read: (path: string) => string): SourceL
   }
 
   function addFile(directive: string, name: string, line: SourceLine, included: Set<string>): void {
-    const target = resolveLua(line.path.slice(0, line.path.lastIndexOf('/')), name);
+    const target = resolveLua(folderOf(line.path), name);
     if (included.has(target)) return;
     included.add(target);
     const first = lines.length;

@@ -1,7 +1,7 @@
 // Loads Lua scripts from the .lua files beside their store, and runs them by digest (EVALSHA).
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { Redis } from 'ioredis';
-import { BUILT_DIGESTS } from './digests.js';
+import { BUILT_DIGESTS, type Digests, type Variant } from './digests.js';
 import { assemble, resolveLua } from './includes.js';
 import { link } from './link.js';
 import { luaText } from './lua.js';
@@ -37,7 +37,7 @@ export interface Script {
  * `#!lua flags=no-writes`, and then also runs when Redis rejects writes.
  */
 export function loadScript(folder: string, name: string): Script {
-  return scriptOf(folder, name);
+  return scriptOf(folder, name, 'plain');
 }
 
 /**
@@ -45,34 +45,43 @@ export function loadScript(folder: string, name: string): Script {
  * with `flags=no-writes` and skips those parts.
  */
 export function loadReader(folder: string, name: string): Script {
-  const script = scriptOf(folder, name, 'local MAY_WRITE = true\n');
-  const readOnly = scriptOf(folder, name, 'local MAY_WRITE = false\n', NO_WRITES);
+  const script = scriptOf(folder, name, 'reader');
+  const readOnly = scriptOf(folder, name, 'readOnly');
   return Object.assign(script, { readOnly });
 }
 
-function scriptOf(folder: string, name: string, first = '', shebang?: string): Script {
+function scriptOf(folder: string, name: string, variant: Variant): Script {
   // Built on first use.
   let source: string | undefined;
   const path = resolveLua(folder, name);
-  // The table has no digests for the variants of loadReader().
-  let digest = first === '' ? BUILT_DIGESTS[path] : undefined;
+  let digest = BUILT_DIGESTS[path]?.[variant];
   return {
     name,
     path,
     get source() {
-      source ??= scriptSource(path, first, shebang);
+      source ??= firstLines(path, variant) + linked(path);
       return source;
     },
     get digest() {
-      digest ??= createHash('sha1').update(this.source).digest('hex');
+      digest ??= hash('sha1', this.source);
       return digest;
     },
   };
 }
 
-function scriptSource(path: string, first: string, shebang: string | undefined): string {
-  const flags = shebang ?? (luaText(path).startsWith(NO_WRITES) ? NO_WRITES : ALLOW_OOM);
-  return `${flags}local PREFIX = ARGV[1]\n${first}${link(assemble(path, luaText))}`;
+const linked = (path: string): string => link(assemble(path, luaText));
+
+function firstLines(path: string, variant: Variant): string {
+  const flags = variant === 'readOnly' || luaText(path).startsWith(NO_WRITES) ? NO_WRITES : ALLOW_OOM;
+  const mayWrite = variant === 'plain' ? '' : `local MAY_WRITE = ${variant === 'reader'}\n`;
+  return `${flags}local PREFIX = ARGV[1]\n${mayWrite}`;
+}
+
+/** The script's entry in BUILT_DIGESTS. The read-only variant is too rare to need one. */
+export function digestsOf(path: string): Digests {
+  const body = linked(path);
+  const digestOf = (variant: Variant): string => hash('sha1', firstLines(path, variant) + body);
+  return { plain: digestOf('plain'), reader: digestOf('reader') };
 }
 
 /**

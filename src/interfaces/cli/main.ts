@@ -60,62 +60,71 @@ import { EXITS, exitOf } from './program/exits.js';
 import { registerOperationCommands } from './program/operation-commands.js';
 import { shortenHelp } from './program/short-help.js';
 
-/** The headings of `muster --help --all`, and the functions that register their commands, in order. Add new ones here. */
-const HELP_GROUPS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
-  Start: [registerInit, registerUp, registerDemo],
-  Work: [registerSubmit, registerAsk, registerRun, registerRequest, registerSchedules, registerTriggers],
-  'Inspect and manage': [
-    registerOpen,
-    registerStatus,
-    registerThroughput,
-    registerCost,
-    registerAutonomy,
-    registerNotifications,
-    registerTasks,
-    registerRuns,
-    registerHistory,
-    registerSearch,
-    registerApprovals,
-    registerAgents,
-    registerReleases,
-    registerQueues,
-    registerEvents,
-    registerSubscriptions,
-    registerLimits,
-    registerBudgets,
-    registerTenants,
-    registerLocks,
-    registerPatterns,
-    registerSessions,
-    registerVotes,
-    registerWorkflows,
-    registerConversations,
-    registerThreads,
-    registerBreakers,
-    registerDeadLetters,
-    registerJournal,
-  ],
-  Operate: [
-    registerManager,
-    registerHealth,
-    registerApi,
-    registerMcp,
-    registerTestServer,
-    registerTopology,
-    registerDoctor,
-    registerAudit,
-    registerPurge,
-    registerErase,
-    registerAccess,
-  ],
+/** By the name of a command: the function that registers it. */
+type Registrations = Readonly<Record<string, (program: Command) => void>>;
+
+/** The headings of `muster --help --all`, and their commands, in order. Add new ones here. */
+const HELP_GROUPS: Readonly<Record<string, Registrations>> = {
+  Start: { init: registerInit, up: registerUp, demo: registerDemo },
+  Work: {
+    submit: registerSubmit,
+    ask: registerAsk,
+    run: registerRun,
+    request: registerRequest,
+    schedule: registerSchedules,
+    trigger: registerTriggers,
+  },
+  'Inspect and manage': {
+    open: registerOpen,
+    status: registerStatus,
+    throughput: registerThroughput,
+    cost: registerCost,
+    autonomy: registerAutonomy,
+    notification: registerNotifications,
+    task: registerTasks,
+    runs: registerRuns,
+    history: registerHistory,
+    search: registerSearch,
+    approvals: registerApprovals,
+    agent: registerAgents,
+    release: registerReleases,
+    queue: registerQueues,
+    events: registerEvents,
+    subscription: registerSubscriptions,
+    limit: registerLimits,
+    budget: registerBudgets,
+    tenant: registerTenants,
+    lock: registerLocks,
+    pattern: registerPatterns,
+    session: registerSessions,
+    vote: registerVotes,
+    workflow: registerWorkflows,
+    conversation: registerConversations,
+    thread: registerThreads,
+    breaker: registerBreakers,
+    dlq: registerDeadLetters,
+    journal: registerJournal,
+  },
+  Operate: {
+    manager: registerManager,
+    health: registerHealth,
+    api: registerApi,
+    mcp: registerMcp,
+    'test-server': registerTestServer,
+    topology: registerTopology,
+    doctor: registerDoctor,
+    audit: registerAudit,
+    purge: registerPurge,
+    erase: registerErase,
+    access: registerAccess,
+  },
 };
 
 /** If `words`, the command line, is given, commands that it does not need may be omitted. */
 export function createProgram(words?: readonly string[]): Command {
+  const typed = (words ?? []).filter((word) => word !== '--json');
   // An option of the program would hide the option of the same name that these commands have.
-  const hasOwnVersion = /^(workflow (fork|update|list)|session update) /.test(
-    (words ?? []).filter((word) => word !== '--json').join(' '),
-  );
+  const hasOwnVersion = /^(workflow (fork|update|list)|session update) /.test(typed.join(' '));
   const program = new Command('muster')
     .description('A message bus for fleets of agents, on RabbitMQ and Redis.')
     .version(VERSION, hasOwnVersion ? '-V' : '-V, --version')
@@ -123,10 +132,7 @@ export function createProgram(words?: readonly string[]): Command {
     .showHelpAfterError("(see '--help')")
     .exitOverride()
     .configureOutput({ writeOut: (text) => write(1, text), writeErr: (text) => write(2, text) });
-  for (const [heading, registrations] of Object.entries(HELP_GROUPS)) {
-    program.commandsGroup(heading);
-    for (const register of registrations) register(program);
-  }
+  registerCommands(program, typed[0] ?? '');
   registerOperationCommands(program, words);
   if (!words?.includes('--all')) shortenHelp(program);
   program.addHelpText(
@@ -134,6 +140,15 @@ export function createProgram(words?: readonly string[]): Command {
     '\nCommands connect to the servers in AMQP_URL and REDIS_URL, or to those of a `muster up` in this folder or a parent.',
   );
   return program;
+}
+
+/** Registers the command `first`. Any other word needs all commands, for the help or a suggestion. */
+function registerCommands(program: Command, first: string): void {
+  const isKnown = Object.values(HELP_GROUPS).some((registrations) => Object.hasOwn(registrations, first));
+  for (const [heading, registrations] of Object.entries(HELP_GROUPS)) {
+    program.commandsGroup(heading);
+    for (const [name, register] of Object.entries(registrations)) if (!isKnown || name === first) register(program);
+  }
 }
 
 export async function main(words: readonly string[] = process.argv.slice(2)): Promise<void> {

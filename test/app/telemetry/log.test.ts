@@ -439,12 +439,13 @@ it('writes to stderr by default, and survives a closed stderr', () => {
   expect(run('closed')).toMatchObject({ status: 0, stdout: 'alive\n', stderr: '' });
 });
 
-it('loads pino on first use, not on import', () => {
+it('loads pino for the first line', () => {
   const program = `
     const { createLog } = require('./src/app/telemetry/log.ts');
     const loaded = () => Object.keys(require.cache).some((file) => file.includes('node_modules/pino/'));
+    const log = createLog();
     const before = loaded();
-    createLog();
+    log({ event: 'queue.paused', at: '${at}', source: 'cli', capability: 'c' });
     console.log(before, loaded());
   `;
   const { stdout } = spawnSync(process.execPath, ['-r', './test/support/register.cjs', '-e', program], {
