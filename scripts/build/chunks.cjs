@@ -7,7 +7,6 @@ const { transformSync } = require('esbuild');
 const {
   exportedNames,
   IMPORT,
-  LOADER,
   MAP_COMMENT,
   moduleGraph,
   REQUIRE,
@@ -29,6 +28,23 @@ const LEASE_THREAD = 'core/worker/lease/lease-thread.js';
 const SUBMITTER = 'app/client/connect.js';
 /** What these load stays in its own files, so that a bundle for browsers contains no chunk. */
 const BROWSER_ENTRIES = ['interfaces/client/index.js', 'integrations/chat/browser/index.js'];
+
+/** Like require(), it returns the unfinished exports in a cycle, and forgets a module that throws. */
+const LOADER = `const moduleFunctions = Object.values(MODULES);
+const loadedModules = [];
+function loadModule(id) {
+  if (loadedModules[id] !== undefined) return loadedModules[id];
+  loadedModules[id] = {};
+  try {
+    moduleFunctions[id].call(undefined, loadedModules[id]);
+  } catch (error) {
+    loadedModules[id] = undefined;
+    throw error;
+  }
+  return loadedModules[id];
+}
+module.exports = loadModule;
+`;
 
 exports.buildChunks = function buildChunks(dist) {
   const read = (path) => readFileSync(join(dist, path), 'utf8');
@@ -117,12 +133,9 @@ function joinModules(modules, chunk) {
   }
   // Not every tool reads a map with sections, so esbuild flattens it. It also removes the comments.
   const inline = Buffer.from(JSON.stringify({ version: 3, sections })).toString('base64');
-  return transformSync(
-    `${code}};\n${LOADER}module.exports = loadModule;\n//# sourceMappingURL=data:application/json;base64,${inline}`,
-    {
-      sourcemap: true,
-    },
-  );
+  return transformSync(`${code}};\n${LOADER}//# sourceMappingURL=data:application/json;base64,${inline}`, {
+    sourcemap: true,
+  });
 }
 
 /** Node finds the names that an ES module may import in the last line, which never runs. */

@@ -1,17 +1,17 @@
-// Writes dist/cli/pack.js: the `muster` program and the packages that it usually needs, in one file, which
-// bin/run-pack.cjs runs. Most of a command's time would otherwise go into finding, compiling and running modules.
-// In the pack, imports and the constants of modules with schemas wait for their first use (defer.cjs).
+// Writes dist/cli/pack.js: the `muster` program and the packages that it usually needs, as a list of functions, from
+// which bin/run-pack.cjs takes those that a command uses. Most of a command's time would otherwise go into finding,
+// compiling and running modules. Imports and schemas wait for their first use there (defer.cjs).
 //
 // The pack is a second copy of Muster, and must never meet the first. A command that hosts other code or a server is
 // therefore left out. It starts again from the ordinary modules, whose packages instrumentation can patch.
 const { readFileSync, writeFileSync } = require('node:fs');
 const { join, posix } = require('node:path');
-const { buildSync } = require('esbuild');
+const { buildSync, transformSync } = require('esbuild');
+const { SEPARATOR } = require('../../bin/run-pack.cjs');
 const { DEFER, deferConstants, deferImports } = require('./defer.cjs');
 const {
   exportedNames,
   IMPORT,
-  LOADER,
   MAP_COMMENT,
   moduleGraph,
   REQUIRE,
@@ -25,87 +25,63 @@ const PACK = 'cli/pack.js';
 const MAIN = 'interfaces/cli/main.js';
 /** Loading it registers the error codes, keys and fields of all features, so it cannot wait for its first use. */
 const CATALOG = 'app/catalog.js';
-const PACKAGES = [
-  'ajv',
-  'ajv-formats',
-  'amqplib',
-  'cluster-key-slot',
-  'commander',
-  'ioredis',
-  'lru-cache',
-  'ms',
-  'zod',
-];
 /** These start agents or servers. */
 const HOST = /^(app\/agent\/define|app\/client\/serve|interfaces\/(api|mcp)\/serve|interfaces\/testing\/.+)\.js$/;
 /** These are large and import no module of Muster, so the pack shares their files. */
 const SHARED = ['app/telemetry/opentelemetry.js', 'base/redis/embedded/lua/binary.js'];
-const ZOD = /\brequire\("#?zod"\)/g;
-
-/** The file evaluates to a function. esbuild does not follow the calls of `requireFile`. */
-const HEAD = `/*! Contains third-party code. See pack.LICENSES.txt. */
-(function (require, __dirname) {
-"use strict";
-const requireFile = require;
-const module = {};`;
-const TAIL = 'return module.exports;\n})';
+/** Each group becomes one module of the pack. The specifiers of a group share code. */
+const PACKAGES = [
+  ['#zod'],
+  ['ajv/dist/2020', 'ajv-formats'],
+  ['amqplib'],
+  ['commander'],
+  ['ioredis', 'ioredis/built/connectors/index.js', 'cluster-key-slot', 'ms'],
+  ['lru-cache'],
+];
+const REQUIRE_PACKAGE = /\brequire\(["']([^."'][^"']*)["']\)/g;
+const PARAMETERS = 'exports, loadModule, require, packFolder, deferProperty';
+const FORMAT = {
+  target: 'node26',
+  // Names stay, for stack traces.
+  minifyWhitespace: true,
+  lineLimit: 500,
+  legalComments: 'none',
+};
 
 const isOfCli = (path) => path.startsWith('interfaces/cli/');
 
 exports.buildCommandPack = function buildCommandPack(root, dist) {
+  const own = readOwnModules(dist);
+  const names = ['loader', ...PACKAGES.map(([first]) => first), ...own.keys()];
+  const ids = new Map(names.map((name, id) => [name, id]));
+  const bundles = PACKAGES.map((group) => bundlePackages(group, root, dist));
+  const modules = [
+    loader(ids),
+    ...bundles.map(({ code }) => code),
+    ...minify(Array.from(own, ([path, text]) => relink(text, path, ids))),
+  ];
+  writeFileSync(join(dist, PACK), toAscii(modules.join(SEPARATOR)));
+  const inputs = Object.assign({}, ...bundles.map(({ metafile }) => metafile.inputs));
+  writeFileSync(join(dist, 'cli/pack.LICENSES.txt'), noticesOf({ inputs }, root));
+};
+
+/** The text of each module that a command can reach, by its path. */
+function readOwnModules(dist) {
   const texts = new Map();
   const readModule = (path) =>
     readFileSync(join(dist, path), 'utf8')
       .replace(MAP_COMMENT, '')
-      .replace('require("#parts")', 'require("./parts.js")');
+      .replace('require("#parts")', 'require("./parts.js")')
+      .replace('require.main === module', 'false');
   const read = (path) => (SHARED.includes(path) ? '' : texts.getOrInsertComputed(path, readModule));
-  const isHost = (path) => HOST.test(path) || (isOfCli(path) && path !== MAIN && USES_OWN_PATH.test(read(path)));
+  const isHost = (path) => HOST.test(path) || (isOfCli(path) && USES_OWN_PATH.test(read(path)));
   for (const path of hostingCommands(read, isHost)) texts.set(path, handOver(read(path)));
 
   const reached = moduleGraph(read).reachable([MAIN, CATALOG], REQUIRE);
   const paths = [...reached].filter((path) => path.endsWith('.js') && !SHARED.includes(path));
   const host = paths.find(isHost);
   if (host !== undefined) throw new Error(`${host} cannot be in ${PACK}. Import it from the module of its command.`);
-
-  const ids = new Map(paths.map((path, id) => [path, id]));
-  const modules = paths.map((path) => `"${path}": function (exports) {\n${relink(read(path), path, ids)}\n},\n`);
-  const contents = `const MODULES = {\n${modules.join('')}};
-${LOADER}${DEFER}
-export const countLoadedModules = () => Object.keys(loadedModules).length;
-export function main() {
-  loadModule(${ids.get(CATALOG)});
-  return loadModule(${ids.get(MAIN)}).main();
-}`;
-  const { metafile, outputFiles } = buildSync({
-    absWorkingDir: root,
-    stdin: { contents, resolveDir: root },
-    write: false,
-    bundle: true,
-    platform: 'node',
-    target: 'node26',
-    external: [...dependenciesOf(root).filter((name) => !PACKAGES.includes(name)), '#lua'],
-    alias: { 'slim-zod': join(dist, 'bundler/zod.mjs'), 'supports-color': join(__dirname, 'empty.cjs') },
-    // Names stay, for stack traces.
-    minifyWhitespace: true,
-    lineLimit: 500,
-    // String.raw would not decode the escapes of toAscii().
-    supported: { 'template-literal': false },
-    banner: { js: HEAD },
-    footer: { js: TAIL },
-    metafile: true,
-    logLevel: 'error',
-  });
-  writeFileSync(join(dist, 'cli/pack.LICENSES.txt'), noticesOf(metafile, root));
-  writeFileSync(join(dist, PACK), toAscii(outputFiles[0].text));
-};
-
-/** ASCII is read without decoding. esbuild escapes other characters everywhere but in regular expressions. */
-const toAscii = (code) =>
-  code.replace(/[\u0080-\uffff]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
-
-function dependenciesOf(root) {
-  const { dependencies, optionalDependencies, peerDependencies } = require(join(root, 'package.json'));
-  return Object.keys({ ...dependencies, ...optionalDependencies, ...peerDependencies });
+  return new Map(paths.map((path) => [path, read(path)]));
 }
 
 /** The modules with the actions of the commands that need a host. */
@@ -124,18 +100,73 @@ function hostingCommands(read, isHost) {
 const handOver = (text) =>
   exportedNames(text)
     .filter((name) => name !== '__esModule')
-    .map((name) => `exports.${name} = () => requireFile("${specifierOf(MAIN, PACK)}").main();\n`)
+    .map((name) => `exports.${name} = () => require(\`${specifierOf(MAIN, PACK)}\`).main();\n`)
     .join('');
 
+/** The first function of the pack. Like require(), it forgets a module that throws. */
+const loader = (ids) => `/*! Contains third-party code. See pack.LICENSES.txt. */
+(function (functionOf, require, packFolder) {
+"use strict";
+${DEFER}const loaded = [];
+function loadModule(id) {
+  if (loaded[id] !== undefined) return loaded[id];
+  loaded[id] = {};
+  try {
+    functionOf(id)(loaded[id], loadModule, require, packFolder, deferProperty);
+  } catch (error) {
+    loaded[id] = undefined;
+    throw error;
+  }
+  return loaded[id];
+}
+loadModule(${ids.get(CATALOG)});
+return loadModule(${ids.get(MAIN)}).main();
+})`;
+
+/** A module that exports a function for each specifier, which loads that package. */
+function bundlePackages(specifiers, root, dist) {
+  const sourceOf = (specifier) => (specifier === '#zod' ? join(dist, 'bundler/zod.mjs') : specifier);
+  const loads = specifiers.map((each) => `loaders["${each}"] = () => require(${JSON.stringify(sourceOf(each))});`);
+  const { outputFiles, metafile } = buildSync({
+    ...FORMAT,
+    absWorkingDir: root,
+    stdin: { contents: loads.join('\n'), resolveDir: root },
+    bundle: true,
+    platform: 'node',
+    // The package debug loads this one if it is installed. The bundle must not depend on that.
+    alias: { 'supports-color': join(__dirname, 'empty.cjs') },
+    write: false,
+    metafile: true,
+  });
+  const code = `(function (loaders, loadModule, require, __dirname) {"use strict";\n${outputFiles[0].text}})`;
+  return { code, metafile };
+}
+
 function relink(text, path, ids) {
-  const folder = `require("node:path").join(__dirname, "${specifierOf(posix.dirname(path), PACK)}")`;
-  const deferred = text.search(ZOD) === -1 ? deferImports(text) : deferConstants(deferImports(text));
-  return deferred
-    .replace(ZOD, 'require("slim-zod")')
-    .replace('require.main === module', 'false')
-    .replace(/\b__dirname\b/g, folder)
+  const deferred = text.includes('require("#zod")') ? deferConstants(deferImports(text)) : deferImports(text);
+  const folder = specifierOf(posix.dirname(path), PACK);
+  const body = deferred
+    .replace(/\b__dirname\b/g, `require("node:path").join(packFolder, "${folder}")`)
+    .replace(REQUIRE_PACKAGE, (call, specifier) => {
+      const group = PACKAGES.find((specifiers) => specifiers.includes(specifier));
+      return group === undefined ? call : `loadModule(${ids.get(group[0])})["${specifier}"]()`;
+    })
     .replace(REQUIRE, (_, specifier) => {
       const target = resolveFrom(path, specifier);
-      return ids.has(target) ? `loadModule(${ids.get(target)})` : `requireFile("${specifierOf(target, PACK)}")`;
+      return ids.has(target) ? `loadModule(${ids.get(target)})` : `require("${specifierOf(target, PACK)}")`;
     });
+  // The key names the function in stack traces.
+  return `{ "${path}": function (${PARAMETERS}) {\n"use strict";\n${body}\n} }["${path}"]`;
 }
+
+/** One call of esbuild is much faster than one for each module. */
+function minify(functions) {
+  const { code } = transformSync(functions.map((each) => `$NEXT = ${each};`).join('\n'), FORMAT);
+  const [helpers, ...minified] = code.split(/\$NEXT\s*=/);
+  if (helpers !== '') throw new Error(`The modules of ${PACK} cannot share the helpers of esbuild: ${helpers}`);
+  return minified.map((each) => `(${each.trim().replace(/;$/, '')})`);
+}
+
+/** ASCII is read without decoding. esbuild escapes other characters except in patterns, where the escape means the same. */
+const toAscii = (code) =>
+  code.replace(/[\u0080-\uffff]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);

@@ -8,22 +8,6 @@ const EXPORT = /\bexports\.([\w$]+) = |^Object\.defineProperty\(exports, "([\w$]
 const USES_OWN_PATH = /\b(__dirname|__filename|require\.(resolve|main))\b/;
 const MAP_COMMENT = /^\/\/# sourceMappingURL=.*\n?/m;
 
-/** Like require(), it returns the unfinished exports in a cycle, and forgets a module that throws. */
-const LOADER = `const moduleFunctions = Object.values(MODULES);
-const loadedModules = [];
-function loadModule(id) {
-  if (loadedModules[id] !== undefined) return loadedModules[id];
-  loadedModules[id] = {};
-  try {
-    moduleFunctions[id].call(undefined, loadedModules[id]);
-  } catch (error) {
-    loadedModules[id] = undefined;
-    throw error;
-  }
-  return loadedModules[id];
-}
-`;
-
 const resolveFrom = (path, specifier) => posix.join(posix.dirname(path), specifier);
 const specifierOf = (target, from) =>
   posix.relative(posix.dirname(`/dist/${from}`), `/dist/${target}`).replace(/^(?!\.)/, './');
@@ -49,7 +33,6 @@ function moduleGraph(read) {
 module.exports = {
   exportedNames,
   IMPORT,
-  LOADER,
   MAP_COMMENT,
   moduleGraph,
   REQUIRE,

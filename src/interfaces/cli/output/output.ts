@@ -7,6 +7,7 @@ import { unicodeEscape } from '../../../base/json/text.js';
 import { isShuttingDown } from '../../../base/process/signals.js';
 import { redactPayload } from '../../../base/telemetry/redact.js';
 import { logsOnlyJson, statusLine } from '../../../base/telemetry/status-line.js';
+import { digits } from '../../../base/wording.js';
 
 /** Of the process, because main() prints the error of a command with an Output of its own. */
 let isLog = false;
@@ -90,8 +91,6 @@ function writeText(stream: 1 | 2, text: string): void {
 
 let hasProgressLine = false;
 let isClearedAtExit = false;
-
-export const digits = (count: number): string => count.toLocaleString('en-US');
 
 /** A progress bar, such as '[=====>    ] 50 % of 12, dead letters exported'. */
 export function progressBar(done: number, of: number, words: string): string {

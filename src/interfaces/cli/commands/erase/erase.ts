@@ -1,11 +1,12 @@
 // `muster erase`: shows what would be erased, asks, and erases it.
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { validate } from '../../../../base/validation/validate.js';
+import { digits } from '../../../../base/wording.js';
 import { readLabels } from '../../../../core/queue/task/labels.js';
 import { eraseRequest, type WorkErasure } from '../../../../modules/storage/erasure/contract.js';
 import { eraseWork } from '../../../../modules/storage/erasure/erase.js';
 import { ask } from '../../input/ask.js';
-import { digits, type Output, pairs } from '../../output/output.js';
+import { type Output, pairs } from '../../output/output.js';
 import type { Args, Options } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';

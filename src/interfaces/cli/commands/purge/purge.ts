@@ -1,7 +1,9 @@
 // `muster purge`: deletes finished work, and says what it kept and why.
+
+import { digits } from '../../../../base/wording.js';
 import type { PurgeReport } from '../../../../core/ports/retention/contract.js';
 import { purgeAs } from '../../../operations/purge.js';
-import { digits, type Output, pairs } from '../../output/output.js';
+import { type Output, pairs } from '../../output/output.js';
 import { type Args, type Options, text } from '../../program/command.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient } from '../../runtime/connections.js';

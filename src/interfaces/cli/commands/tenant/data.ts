@@ -2,13 +2,14 @@
 import { closeSync, writeFileSync } from 'node:fs';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { validate } from '../../../../base/validation/validate.js';
+import { digits } from '../../../../base/wording.js';
 import { tenantName } from '../../../../core/ports/tenants/contract.js';
 import type { Erasure, Problem } from '../../../../modules/tenancy/tenants/data/contract.js';
 import { startErasure } from '../../../../modules/tenancy/tenants/data/erase.js';
 import { exportTenant } from '../../../../modules/tenancy/tenants/data/export.js';
 import { ask } from '../../input/ask.js';
 import { openForWriting } from '../../output/file.js';
-import { digits, type Output, paint, pairs, printableJson, write } from '../../output/output.js';
+import { type Output, paint, pairs, printableJson, write } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { cliCaller } from '../../runtime/caller.js';

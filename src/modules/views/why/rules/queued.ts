@@ -6,7 +6,7 @@ import { describeError } from '../../../../base/errors/describe.js';
 import { mapValues } from '../../../../base/objects.js';
 import { PRIORITIES } from '../../../../base/priority.js';
 import { formatDuration } from '../../../../base/time/duration.js';
-import { count, list, shorten } from '../../../../base/wording.js';
+import { count, digits, list, shorten } from '../../../../base/wording.js';
 import { triedIn } from '../../../../core/policies/breakers/rules.js';
 import { unofferedOf } from '../../../../core/queue/deliver/rules/unoffered.js';
 import { isRunByManagers } from '../../../../core/queue/task/rules/of-managers.js';
@@ -257,7 +257,7 @@ function inQueue(snapshot: QueueSnapshot, fleet: Fleet): Cause {
   const total = sum(ahead.byClass);
   const all = Object.values(fleet).reduce((sum: number, group: readonly AgentRecord[]) => sum + group.length, 0);
   const who = `${count(all, 'agent')} offer${all === 1 ? 's' : ''} '${task.capability}', ${describeFleet(fleet)}`;
-  const classes = ahead.byClass.map((n, i) => (n === 0 ? '' : `${n.toLocaleString('en-US')} ${PRIORITIES[i]}`));
+  const classes = ahead.byClass.map((n, i) => (n === 0 ? '' : `${digits(n)} ${PRIORITIES[i]}`));
   const line =
     total === 0
       ? 'no task is ahead of it'
@@ -271,7 +271,7 @@ function outlook({ queue }: StoredTaskSnapshot): string {
   const { position, position_is_lower_bound: isLowerBound, expected_wait_ms: ms } = queue;
   const about = isLowerBound ? 'at least ' : position === 1 ? '' : 'about ';
   const wait = ms === null ? `unknown (${queue.unknown_because})` : roughly(ms);
-  return `; position ${about}${position.toLocaleString('en-US')}, expected wait ${wait}`;
+  return `; position ${about}${digits(position)}, expected wait ${wait}`;
 }
 
 function roughly(ms: number): string {
