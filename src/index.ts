@@ -171,18 +171,24 @@ if (typeof jest !== 'undefined') {
   require('./app/instance.js');
   require('./app/manager/manager.js');
   require('./app/memory-stores.js');
+  require('./base/redis/embedded/lua/binary.js');
   require('./core/data/blobs/blobs.js');
   require('./core/data/blobs/open.js');
+  require('./core/data/blobs/redis-store.js');
   require('./core/journal/redis-store.js');
   require('./core/messaging/subscriptions/redis-store.js');
   require('./core/policies/locks/redis-store.js');
   require('./core/policies/releases/redis-store.js');
   require('./core/queue/dead-letters/redis-store.js');
+  require('./core/schedules/redis-store.js');
   require('./core/worker/workspace/workspace.js');
   require('./core/workflows/engine/task-steps.js');
   require('./core/workflows/flow/run.js');
   require('./core/workflows/histories/redis-store.js');
   require('./core/workflows/mismatches/redis-store.js');
+  require('./integrations/langgraph/graphs/redis-store.js');
+  require('./modules/automation/autonomy/routing/redis-store.js');
+  require('./modules/automation/triggers/redis-store.js');
   require('./modules/collaboration/sessions/redis-store.js');
   require('./modules/collaboration/threads/redis-store.js');
 }

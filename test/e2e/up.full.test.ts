@@ -1,5 +1,7 @@
 // `muster up` with the real programs from dist/, observed through their output and `ps`.
+import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client } from 'pg';
@@ -159,6 +161,22 @@ describe('muster up', () => {
       await w.close();
     }
   }, 240_000);
+
+  it('says which processes a slow start waits for', async () => {
+    const silent = createServer((socket) => socket.resume().on('error', () => socket.destroy()));
+    await once(silent.listen(0, '127.0.0.1'), 'listening');
+    const address = `127.0.0.1:${(silent.address() as AddressInfo).port}`;
+    const settings = { AMQP_URL: `amqp://${address}`, REDIS_URL: `redis://${address}`, MUSTER_API_PORT: '0' };
+    const program = run(aFolder(), [join(root, 'bin/muster.cjs'), 'up'], settings);
+    try {
+      await printed(program, 'waiting for');
+      expect(program.err()).toMatch(/starting, \d+ s so far\n {2}waiting for manager(, api)?: \w/);
+    } finally {
+      program.process.kill('SIGINT');
+      await program.ended;
+      silent.close();
+    }
+  }, 120_000);
 
   it('explains an incomplete server configuration', async () => {
     const program = run(aFolder(), [join(root, 'bin/muster.cjs'), 'up'], { REDIS_URL: 'redis://127.0.0.1:1' });

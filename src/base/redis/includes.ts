@@ -23,23 +23,24 @@ export function includedBy(path: string, text: string): string[] {
 /** The lines of the script that begins in the file `entry`, without shebangs and empty lines. */
 export function assemble(entry: string, read: (path: string) => string): SourceLine[] {
   const lines: SourceLine[] = [];
-  const linesOf = (path: string): SourceLine[] =>
-    read(path)
-      .split(/\r?\n/)
-      .map((text, index) => ({ text, path, number: index + 1 }));
+  const linesOf = (path: string): readonly SourceLine[] => splitFile(path, read(path));
   let parsed: HookFile[] | undefined;
   const hookFiles = (): string[] => linesOf(ALL_HOOKS).flatMap(({ text }) => DIRECTIVE.exec(text)?.[2] ?? []);
   const policies = (): HookFile[] => (parsed ??= hookFiles().map((path) => parseHooks(linesOf(path))));
 
   function addLine(line: SourceLine, included: Set<string>): void {
-    const [, directive, argument = ''] = DIRECTIVE.exec(line.text) ?? [];
+    const match = DIRECTIVE.exec(line.text);
+    if (match === null) {
+      if (line.text.trim() !== '' && !line.text.startsWith('#!')) lines.push(withLocalNames(line));
+      return;
+    }
+    const [, directive = '', argument = ''] = match;
     const addAll = (more: readonly SourceLine[]): void => {
       for (const each of more) addLine(each, included);
     };
     if (directive === 'hook') addAll(hookFunction(argument, line, policies()));
     else if (directive === 'policies') addAll(policies().flatMap((file) => file[argument as 'shared' | 'modules']));
-    else if (directive !== undefined) addFile(directive, argument, line, included);
-    else if (line.text.trim() !== '' && !line.text.startsWith('#!')) lines.push(withLocalNames(line));
+    else addFile(directive, argument, line, included);
   }
 
   function addFile(directive: string, name: string, line: SourceLine, included: Set<string>): void {
@@ -58,6 +59,17 @@ export function assemble(entry: string, read: (path: string) => string): SourceL
 
   const included = new Set([entry]);
   for (const line of linesOf(entry)) addLine(line, included);
+  return lines;
+}
+
+/** By path, since the scripts share most files. */
+const files = new Map<string, { readonly whole: string; readonly lines: readonly SourceLine[] }>();
+
+function splitFile(path: string, whole: string): readonly SourceLine[] {
+  const known = files.get(path);
+  if (known?.whole === whole) return known.lines;
+  const lines = whole.split(/\r?\n/).map((text, index) => ({ text, path, number: index + 1 }));
+  files.set(path, { whole, lines });
   return lines;
 }
 

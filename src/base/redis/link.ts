@@ -9,8 +9,8 @@ import type { SourceLine } from './script-text.js';
 /** StyLua puts the first and last line of a top-level function at the margin. */
 const FUNCTION = /^local function (\w+)\(/;
 const CONSTANTS = /^local ([A-Z_, ]+) = (?:[\d\s.,*+^e-]|'[^']*')+$/;
-/** A name, with `lazy.` if it has that. Strings and other fields are matched only to skip them. */
-const NAME = /'(?:\\.|[^'\\\n])*'|(?<!\.)\.\w+|((?:lazy\.)?[A-Za-z_]\w*)/g;
+/** A name, with `lazy.` if it has that. Strings and other fields match as a whole, and so equal no name. */
+const NAME = /'(?:\\.|[^'\\\n])*'|(?<!\.)\.\w+|(?:lazy\.)?[A-Za-z_]\w*/g;
 const LAZY = 'lazy.';
 /** How many kept functions `create_lazy` uses instead of copies. Lua allows it 60 outer names, including variables. */
 const MAX_SHARED = 20;
@@ -73,12 +73,16 @@ function bodyOf(name: string, { kind, lines }: Block): Block[] {
 
 /** The code among `blocks`, and the definitions that it uses directly or indirectly, in their order. */
 function reached(blocks: readonly Block[]): Block[] {
-  const definitions = new Map<string, Block[]>();
+  const unused = new Map<string, Block[]>();
   for (const block of blocks.filter(isDefinition))
-    for (const name of block.defines) definitions.set(name, [...(definitions.get(name) ?? []), block]);
+    for (const name of block.defines) unused.getOrInsert(name, []).push(block);
   const found = new Set(blocks.filter(({ kind }) => kind === 'code'));
-  for (const block of found)
-    for (const name of namesIn(block)) for (const used of definitions.get(name) ?? []) found.add(used);
+  for (const block of found) {
+    for (const name of namesIn(block).intersection(unused)) {
+      for (const used of unused.get(name)!) found.add(used);
+      unused.delete(name);
+    }
+  }
   return blocks.filter((block) => found.has(block));
 }
 
@@ -105,18 +109,18 @@ function blockAt(lines: readonly SourceLine[], first: number): Block {
 }
 
 /** By the text of a block, since the scripts share most blocks. */
-const namesByText = new Map<string, readonly string[]>();
+const namesByText = new Map<string, ReadonlySet<string>>();
 
-function namesIn({ text }: Block): readonly string[] {
-  const names = namesByText.get(text) ?? [...new Set(Array.from(text.matchAll(NAME), ([, name]) => name ?? ''))];
-  namesByText.set(text, names);
-  return names;
-}
+const namesIn = ({ text }: Block): ReadonlySet<string> =>
+  namesByText.getOrInsertComputed(text, () => new Set(text.match(NAME)));
 
 const code = (text: string): Block => ({ kind: 'code', defines: [], lines: [], text });
 const isDefinition = ({ kind }: Block): boolean => kind === 'definition';
 
 const lazyNamesIn = (blocks: readonly Block[]): string[] =>
-  blocks.flatMap(namesIn).flatMap((name) => (name.startsWith(LAZY) ? [name.slice(LAZY.length)] : []));
+  blocks
+    .filter(({ text }) => text.includes(LAZY))
+    .flatMap((block) => [...namesIn(block)].filter((name) => name.startsWith(LAZY)))
+    .map((name) => name.slice(LAZY.length));
 
 const textOf = (blocks: readonly Block[]): string => blocks.map(({ text }) => text).join('\n');

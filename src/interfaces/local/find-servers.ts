@@ -35,6 +35,16 @@ const CANDIDATES = { rabbitmq: rabbitCandidates, redis: redisCandidates, postgre
 
 /** Finds all the given services. Rejects with an error that names those that are missing. */
 export async function findServices(options: FindOptions): Promise<Partial<Record<ServiceName, Found>>> {
+  const { services, log, env = process.env } = options;
+  const found = await findOrInstall(options);
+  const missing = services.filter((service) => !found[service]);
+  if (missing.length > 0) throw new Error(explainMissing(missing, env));
+  for (const service of services) log(`${TITLES[service]}: using ${describe(found[service])}`);
+  return found;
+}
+
+/** Omits those that it cannot get. scripts/install/demo-servers.cjs calls it before any npm package is installed. */
+export async function findOrInstall(options: FindOptions): Promise<Partial<Record<ServiceName, Found>>> {
   const { services, log, install = true, env = process.env, postgresMajor } = options;
   const found: Partial<Record<ServiceName, Found>> = {};
   const missing = () => services.filter((service) => !found[service]);
@@ -59,8 +69,6 @@ export async function findServices(options: FindOptions): Promise<Partial<Record
     );
     findBinaries();
   }
-  if (missing().length > 0) throw new Error(explainMissing(missing(), env));
-  for (const service of services) log(`${TITLES[service]}: using ${describe(found[service])}`);
   return found;
 }
 

@@ -22,6 +22,14 @@ it.each(['--help', 'help'])('%s lists twelve commands, and the way to the others
   expect(help).toContain(`'muster --help --all' lists ${all.length - 12} more commands`);
 });
 
+it.each(all)('the command line of %s gets the same command as the whole program has', (name) => {
+  const helpIn = (words?: string[]) =>
+    createProgram(words)
+      .commands.find((command) => command.name() === name)
+      ?.helpInformation();
+  expect(helpIn([name, '--help'])).toBe(helpIn());
+});
+
 it('lists every command with --all', () => {
   for (const words of [
     ['--help', '--all'],

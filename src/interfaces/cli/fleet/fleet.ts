@@ -9,7 +9,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { exponentialMs } from '../../../base/async/backoff.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
-import { errorMessage } from '../../../base/errors/record.js';
+import { errorMessage, propertyOf } from '../../../base/errors/record.js';
+import { tryParse } from '../../../base/json/text.js';
 import { loadConfig } from '../../../base/process/config.js';
 import { missingPackage } from '../../../base/process/packages.js';
 import { MIRRORS, SITES } from '../../../integrations/repositories/prune.js';
@@ -61,11 +62,14 @@ export interface Fleet {
 }
 
 const NOT_STARTED = { status: 500, retryable: false };
-const READY_MS = 30_000;
+/** Generous, because a busy machine may be slow. A process that exits is detected immediately. */
+const READY_MS = 180_000;
 const GRACE_MS = 3_000;
 const MAX_PAUSE_MS = 30_000;
 const POLL_MS = 25;
 const MAX_API_STARTS = 5;
+/** What a process does before it logs its first line. */
+const SILENT_ACTIVITY = 'loading its code and connecting to the servers';
 
 /** Resolves once all processes are ready. If one fails, stops the others and rejects with the tail of its log. */
 export async function startFleet(options: FleetOptions): Promise<Fleet> {
@@ -148,11 +152,12 @@ async function startProcesses(
     manager,
     ...agents.map((id) => new FleetProcess(guard, id, ['reference-agent.js', id], common, log)),
   ];
+  let api: FleetProcess | undefined;
   const startApi = async (): Promise<void> => {
     for (let starts = 1; ; starts++) {
       if (starts > 1) apiPort = await chooseApiPort(log);
       const env = { ...common, NODE_ENV: 'development', MUSTER_API_HOST: LOOPBACK, MUSTER_API_PORT: `${apiPort}` };
-      const api = new FleetProcess(guard, 'api', ['api.js'], env, log);
+      api = new FleetProcess(guard, 'api', ['api.js'], env, log);
       try {
         await api.start();
         processes.push(api);
@@ -165,7 +170,8 @@ async function startProcesses(
   };
   const what = `Manager${withApi ? ', HTTP API' : ''}${agents.length === 0 ? '' : ` and ${agents.length} agents`}: starting`;
   try {
-    await logProgress(what, log, Promise.all([...processes.map((one) => one.start()), withApi && startApi()]));
+    const starting = Promise.all([...processes.map((one) => one.start()), withApi && startApi()]);
+    await logProgress(what, log, starting, () => waitingFor([...processes, ...(api === undefined ? [] : [api])]));
   } catch (error) {
     for (const one of processes) one.disableRestarts();
     await guard.stop();
@@ -192,6 +198,15 @@ async function startProcesses(
   };
 }
 
+/** A line for each activity of the processes that are not ready. */
+function waitingFor(processes: readonly FleetProcess[]): string {
+  const unready = processes.filter(({ isReady }) => !isReady);
+  const lines = [...Map.groupBy(unready, (one) => one.activity())].map(
+    ([activity, some]) => `\n  waiting for ${some.map(({ name }) => name).join(', ')}: ${activity}`,
+  );
+  return lines.join('');
+}
+
 /** The configured port or, if it is in use, one of the next nine. */
 async function chooseApiPort(log: (line: string) => void): Promise<number> {
   const usual = loadConfig().MUSTER_API_PORT;
@@ -210,6 +225,8 @@ function nonEmpty(environment: NodeJS.ProcessEnv): Record<string, string> {
 /** Starts one fleet process, restarts it after a crash, and stops it. Its counterpart is runtime/run-process.ts. */
 class FleetProcess {
   readonly name: string;
+  /** Whether its first start has succeeded. */
+  isReady = false;
   readonly #launch: () => Running;
   readonly #stopMs: number;
   readonly #log: (line: string) => void;
@@ -235,6 +252,7 @@ class FleetProcess {
     const running = this.#launch();
     this.#running = running;
     await this.#untilReady(running);
+    this.isReady = true;
     this.#restartAfterCrashes(running).catch((error: Error) => this.#log(error.message));
   }
 
@@ -278,6 +296,13 @@ class FleetProcess {
     return readLog(this.#running).trimEnd().split('\n').slice(-15).join('\n  ');
   }
 
+  /** What a process that is starting has logged last. */
+  activity(): string {
+    const line = this.lastLogLines().split('\n').at(-1)!.trim();
+    const message = propertyOf(tryParse(line), 'msg');
+    return typeof message === 'string' ? message : line || SILENT_ACTIVITY;
+  }
+
   /** Disables restarts. */
   disableRestarts(): void {
     this.#isStopping = true;
@@ -295,9 +320,10 @@ class FleetProcess {
 
 function notStarted(name: string, late: boolean, lastLines: string): MusterError {
   const cause = late ? `was not ready within ${READY_MS / 1000} s` : 'exited during startup';
+  const log = lastLines === '' ? `It was still ${SILENT_ACTIVITY}.` : `The last lines of its log:\n  ${lastLines}`;
   return new MusterError(
     'NOT_STARTED',
     NOT_STARTED,
-    `The process '${name}' ${cause}, so everything was stopped. The last lines of its log:\n  ${lastLines}`,
+    `The process '${name}' ${cause}, so everything was stopped. ${log}`,
   );
 }
