@@ -35,6 +35,7 @@ try {
   execFileSync(process.execPath, [tsc, ...options], { cwd: root, stdio: 'inherit' });
   writeFileSync(join(fresh, 'base/redis/lua.js'), luaModule());
   embedDigests(join(fresh, 'base/redis/digests.js'));
+  embedDefaults(join(fresh, 'base/process/built-defaults.js'));
   embedInterpreter(join(fresh, 'base/redis/embedded/lua/binary'));
   embedPatterns(join(fresh, 'modules/automation/patterns/texts.js'));
   declareForEsModules(join(fresh, 'integrations/langgraph'));
@@ -96,6 +97,11 @@ function embedDigests(file) {
   const paths = Object.keys(TEXTS).filter((path) => !included.has(path) && path !== ALL_HOOKS);
   const digests = Object.fromEntries(paths.map((path) => [path, digestsOf(path)]));
   writeFileSync(file, `exports.BUILT_DIGESTS = ${JSON.stringify(digests, null, 2)};\n`);
+}
+
+function embedDefaults(file) {
+  const { settings } = require(join(fresh, 'base/process/config.js'));
+  writeFileSync(file, `exports.BUILT_DEFAULTS = ${JSON.stringify(settings.parse({}), null, 2)};\n`);
 }
 
 function embedPatterns(file) {

@@ -8,7 +8,7 @@ const { readFileSync, writeFileSync } = require('node:fs');
 const { join, posix } = require('node:path');
 const { buildSync, transformSync } = require('esbuild');
 const { SEPARATOR } = require('../../bin/run-pack.cjs');
-const { DEFER, deferConstants, deferImports } = require('./defer.cjs');
+const { DEFER, DEFERRING_REQUIRE, deferConstants, deferImports } = require('./defer.cjs');
 const {
   exportedNames,
   IMPORT,
@@ -39,6 +39,7 @@ const PACKAGES = [
   ['lru-cache'],
 ];
 const REQUIRE_PACKAGE = /\brequire\(["']([^."'][^"']*)["']\)/g;
+const HAS_SCHEMAS = /\brequire\("#zod"\)|\.shape\b/;
 const PARAMETERS = 'exports, loadModule, require, packFolder, deferProperty';
 const FORMAT = {
   target: 'node26',
@@ -138,12 +139,14 @@ function bundlePackages(specifiers, root, dist) {
     write: false,
     metafile: true,
   });
-  const code = `(function (loaders, loadModule, require, __dirname) {"use strict";\n${outputFiles[0].text}})`;
+  const code = `(function (loaders, loadModule, requireNow, __dirname) {
+"use strict";
+${DEFERRING_REQUIRE}${outputFiles[0].text}})`;
   return { code, metafile };
 }
 
 function relink(text, path, ids) {
-  const deferred = text.includes('require("#zod")') ? deferConstants(deferImports(text)) : deferImports(text);
+  const deferred = HAS_SCHEMAS.test(text) ? deferConstants(deferImports(text)) : deferImports(text);
   const folder = specifierOf(posix.dirname(path), PACK);
   const body = deferred
     .replace(/\b__dirname\b/g, `require("node:path").join(packFolder, "${folder}")`)

@@ -6,12 +6,18 @@ const { transformSync } = require('esbuild');
 /** An import of names, as tsc emits it. The code then refers to them as `variable.name`. */
 const NAMED_IMPORT = /^(?:const|var) (\w+_\d+) = (require\("[^"]+"\));$/gm;
 const COMPUTED = new Set(['ArrayExpression', 'CallExpression', 'MemberExpression', 'ObjectExpression']);
+const MIN_TABLE_ENTRIES = 100;
 
 /** The code that deferConstants() needs in its scope. */
 exports.DEFER = `function deferProperty(object, name, compute) {
   const set = (value) => Object.defineProperty(object, name, { value, writable: true })[name];
-  Object.defineProperty(object, name, { get: () => set(compute()), set, enumerable: true, configurable: true });
+  return Object.defineProperty(object, name, { get: () => set(compute()), set, enumerable: true, configurable: true });
 }
+`;
+
+/** For bundled packages, which import these modules of Node at their start although a command rarely uses them. */
+exports.DEFERRING_REQUIRE = `const require = (name) =>
+  /^(node:)?(child_process|tls)$/.test(name) ? new Proxy({}, { get: (_, key) => requireNow(name)[key] }) : requireNow(name);
 `;
 
 /** An import runs its module when one of its names is first used. */
@@ -29,16 +35,29 @@ exports.deferImports = function deferImports(text) {
 /** A constant is computed when it is first read. tsc has made the exported ones properties already. */
 exports.deferConstants = function deferConstants(text) {
   const define = {};
+  const codeOf = ({ start, end }) => `(${text.slice(start, end)})`;
+  const deferredTable = ({ properties }) =>
+    properties.reduce(
+      (table, { key, value }) => `deferProperty(${table}, "${key.name}", () => ${codeOf(value)})`,
+      '{}',
+    );
   const statements = parse(text, { attachComment: false }).program.body.map((statement) => {
     const constant = constantOf(statement);
     if (constant === undefined || !COMPUTED.has(constant.value.type)) return text.slice(statement.start, statement.end);
     const { owner, name, value } = constant;
     if (owner === 'ownConstants') define[name] = `ownConstants.${name}`;
-    return `deferProperty(${owner}, "${name}", () => (${text.slice(value.start, value.end)}));`;
+    const code = isLargeTable(value) ? deferredTable(value) : codeOf(value);
+    return `deferProperty(${owner}, "${name}", () => ${code});`;
   });
   // esbuild knows the scopes, so it replaces only the references to the constants.
   return transformSync(['const ownConstants = {};', ...statements].join('\n'), { define }).code;
 };
+
+/** Such as the schemas of the settings, of which a command needs a few. */
+const isLargeTable = ({ type, properties }) =>
+  type === 'ObjectExpression' &&
+  properties.length >= MIN_TABLE_ENTRIES &&
+  properties.every((each) => each.type === 'ObjectProperty' && !each.computed && each.key.type === 'Identifier');
 
 function constantOf({ type, kind, declarations, expression }) {
   if (type === 'VariableDeclaration' && kind === 'const' && declarations.length === 1) {

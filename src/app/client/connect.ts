@@ -4,7 +4,7 @@
 import { type DefaultsLevel, defaultsOption } from '../../base/defaults.js';
 import { InvalidConfig } from '../../base/errors/errors.js';
 import { warnOnce } from '../../base/errors/warn-once.js';
-import { type Config, loadConfig, SHARED_NAMES, settings } from '../../base/process/config.js';
+import { type Config, loadConfig, SETTING_NAMES, SHARED_NAMES } from '../../base/process/config.js';
 import type { LogSink } from '../../base/telemetry/log-sink.js';
 import { isTracing, limitHostSample } from '../../base/telemetry/tracing.js';
 import { type Cancel, systemClock } from '../../base/time/clock.js';
@@ -137,7 +137,7 @@ export function configOf({ settings: given = {}, signals, defaults }: ConnectOpt
   // A whole Config may be given, which also has these fields.
   const derived = { source: true, file: true, stated: true };
   checkOptions<object>('the settings', own, {
-    ...settings.shape,
+    ...Object.fromEntries(SETTING_NAMES.map((name) => [name, true])),
     ...derived,
     MUSTER_AMQP_URL: true,
     MUSTER_REDIS_URL: true,

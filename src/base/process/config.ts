@@ -9,6 +9,7 @@ import { MAX_PARTITIONS } from '../partitions.js';
 import { parsePostgresUrl, plaintextPostgres } from '../postgres/address.js';
 import { parseRedisUrl } from '../redis/address.js';
 import { explain, problemsOf } from '../validation/problems.js';
+import { BUILT_DEFAULTS } from './built-defaults.js';
 import { rosterLoginOf } from './roster-login.js';
 import { s3Login } from './s3-login.js';
 import { findSettingsFile, readSettingsFile } from './settings-file.js';
@@ -72,7 +73,7 @@ const postgresUrl = z
   });
 
 /** Every setting: its variable, meaning and default. docs/reference/settings.md is checked against this. */
-export const settings = z.object({
+const SETTINGS = {
   AMQP_URL: z
     .string()
     .regex(/^amqps?:\/\//, 'must begin with amqp:// or amqps://')
@@ -641,8 +642,15 @@ export const settings = z.object({
     .enum(['debug', 'info', 'warn', 'error', 'silent'])
     .default('info')
     .meta({ description: 'Minimum level of the log lines that are stored with their task. silent: store none.' }),
-});
+};
+export const settings = z.object(SETTINGS);
 export type Config = Readonly<z.infer<typeof settings>>;
+/** @internal */
+export const SETTING_NAMES = Object.keys(SETTINGS) as readonly (keyof Config)[];
+
+// `jitless`: settings are read once, so compiling a parser for them takes longer than it saves.
+const PARSING = { error: explain, jitless: true };
+let defaults = BUILT_DEFAULTS as Config | undefined;
 
 /** The default rules for circuit breakers. */
 export function breakerRules(config: Config): BreakerRules {
@@ -680,7 +688,7 @@ export function loadConfig(
   readonly stated: readonly string[];
 } {
   const given: Record<string, string> = {};
-  for (const name of Object.keys(settings.shape)) {
+  for (const name of SETTING_NAMES) {
     const value = cleaned(name, environment[name]);
     if (value !== undefined) given[name] = value;
   }
@@ -696,8 +704,8 @@ export function loadConfig(
   const merged: Record<string, unknown> = { ...given };
   for (const [name, value] of Object.entries(file === undefined ? {} : readSettingsFile(file)))
     merged[name] ??= typeof value === 'string' ? cleaned(name, value) : value;
-  // `jitless`: settings are read once, so compiling a parser for them takes longer than it saves.
-  const parsed = settings.safeParse(merged, { error: explain, jitless: true });
+  const schemas = SETTING_NAMES.filter((name) => name in merged).map((name) => [name, SETTINGS[name]]);
+  const parsed = z.object(Object.fromEntries(schemas)).safeParse(merged, PARSING);
   if (!parsed.success) {
     const problems = problemsOf(
       parsed.error.issues.map((issue) => ({ ...issue, path: issue.path.map((part) => ownNames.get(part) ?? part) })),
@@ -705,7 +713,8 @@ export function loadConfig(
     const isFromFile = file !== undefined && parsed.error.issues.some(({ path }) => !(String(path[0]) in given));
     throw InvalidConfig(isFromFile ? `${problems} (from ${file})` : problems);
   }
-  const config = withLogin(parsed.data);
+  defaults ??= settings.parse({}, PARSING);
+  const config = withLogin({ ...defaults, ...parsed.data });
   for (const pair of REQUIRED_TOGETHER) {
     if (allowsRedisOnly && pair[0] === 'AMQP_URL' && config.REDIS_URL !== undefined) continue;
     const set = pair.filter((name) => config[name] !== undefined);
