@@ -3,10 +3,12 @@
 import { join, sep } from 'node:path';
 import type { ErrorRecord } from './record.js';
 
-const MUSTER = join(__dirname, '..', '..') + sep;
+/** An ES module bundle has no __dirname. */
+const MUSTER = typeof __dirname === 'string' ? join(__dirname, '..', '..') + sep : undefined;
 
 const isFrame = (line: string): boolean => /^\s+at /.test(line);
-const isInternal = (frame: string): boolean => frame.includes(MUSTER) || /[( ]node:/.test(frame);
+const isInternal = (frame: string): boolean =>
+  (MUSTER !== undefined && frame.includes(MUSTER)) || /[( ]node:/.test(frame);
 
 export function withOwnFramesFirst(error: ErrorRecord): ErrorRecord {
   const lines = error.stack?.split('\n');
