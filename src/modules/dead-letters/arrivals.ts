@@ -11,7 +11,9 @@ import { attributeLetters } from './release-0.1/attribute.js';
 import type { LetterFilter } from './rules/filter.js';
 import type { ScanDeps } from './scan-queue.js';
 
-export type ArrivalDeps = ScanDeps & Pick<CorePorts, 'tasks' | 'agents'>;
+export type ArrivalDeps = Pick<CorePorts, 'agents' | 'bus' | 'clock' | 'letters' | 'random' | 'tasks'> & {
+  readonly prefix: string;
+};
 
 const POLL_MS = 100;
 /** Managers publish hundreds of dead letters per second. If the count does not fall for this long, they are stalled. */

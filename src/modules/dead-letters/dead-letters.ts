@@ -6,7 +6,7 @@ import { currentActor } from '../../core/journal/actor.js';
 import type { DeadLetter, ExportedLetter } from '../../core/queue/dead-letters/contract.js';
 import { reportsOf } from '../../core/tasks/bus-only/reports.js';
 import { changesInput } from '../../core/tasks/replay/ancestry.js';
-import { type ArrivalOptions, waitForLetters } from './arrivals.js';
+import { waitForLetters } from './arrivals.js';
 import { watchEventEnds } from './canary.js';
 import { applyAssignment, applyPatch, type Editable, type Edited, edit, openForEdit } from './edit.js';
 import { type EditManyOptions, type EditResult, editMany } from './edit-many.js';
@@ -15,22 +15,19 @@ import {
   type Discarded,
   discardLetters,
   type LetterDeps,
-  type LetterOrder,
   type LetterWithBody,
   pagesOf,
   readBodies,
-  selectLetters,
 } from './find.js';
-import { type GroupRange, groupsOf, type LetterStats, statsOf } from './groups.js';
+import { type LetterStats, statsOf } from './groups.js';
 import { type Notice, noticeOf } from './notice.js';
 import { type PlannedLetter, plannedJson } from './plan.js';
+import { LetterReader } from './reader.js';
 import { Replay, type ReplayOptions, type ReplayReport, withAwaited } from './replay.js';
 import type { LetterFilter } from './rules/filter.js';
 import type { LetterGroup } from './rules/groups.js';
 import { type ScanResult, scanQueue } from './scan-queue.js';
-import { type Judged, withSuperseded } from './superseded.js';
 import { IndexSync } from './sync-index.js';
-import { talliesOf } from './tallies.js';
 import { exportLetters, type Imported, importLetters } from './transfer.js';
 
 export type {
@@ -52,12 +49,12 @@ export { applyAssignment, applyPatch, plannedJson };
 export type Rebuilt = Omit<ScanResult, 'isWhole'> & { readonly incomplete?: true };
 
 /** All operations on dead letters. Each change is written to the journal under `actor`. */
-export class DeadLetters {
+export class DeadLetters extends LetterReader {
   readonly #instance: CoreInstance;
   readonly #deps: LetterDeps;
-  #coming = 0;
 
   private constructor(instance: CoreInstance, deps: LetterDeps) {
+    super({ ...deps, breakers: instance.ports.breakers });
     this.#instance = instance;
     this.#deps = deps;
   }
@@ -82,55 +79,18 @@ export class DeadLetters {
     });
   }
 
-  /** Number of dead tasks that the last selection missed because no manager published or indexed their dead letters. */
-  get coming(): number {
-    return this.#coming;
-  }
-
-  /** Selects dead letters, oldest first, after waiting for everything that died before this call to be indexed. */
-  async select(filter: LetterFilter, limit?: number, options?: ArrivalOptions): Promise<DeadLetter[]> {
-    this.#coming = await waitForLetters(this.#deps, filter, options);
-    return selectLetters(this.#deps, filter, limit);
-  }
-
-  /** Adds the field `superseded` to the dead letters whose work is no longer wanted. */
-  judge(letters: readonly DeadLetter[]): Promise<Judged<DeadLetter>[]> {
-    return withSuperseded(this.#deps, letters);
-  }
-
-  /** Like `select`, but newest first, and only those before a dead letter's time and id. */
-  async newest(filter: LetterFilter, limit: number, before?: LetterOrder['before']): Promise<DeadLetter[]> {
-    this.#coming = await waitForLetters(this.#deps, filter);
-    return selectLetters(this.#deps, filter, limit, { oldestFirst: false, before });
-  }
-
-  /** May include dead letters that have just become invalid. */
-  async count(filter: LetterFilter): Promise<number> {
-    return (await talliesOf(this.#deps, filter, {})).reduce((sum, { count }) => sum + count, 0);
-  }
-
-  async groups(filter: LetterFilter, range: GroupRange = {}): Promise<LetterGroup[]> {
-    this.#coming = await waitForLetters(this.#deps, filter);
-    return groupsOf({ ...this.#deps, breakers: this.#instance.ports.breakers }, filter, range);
-  }
-
-  async stats(filter: LetterFilter): Promise<LetterStats> {
-    this.#coming = await waitForLetters(this.#deps, filter);
-    return statsOf(this.#deps, filter);
-  }
-
   /**
    * Reads a dead letter and its body by its id or its task's id. An input above `maxBytes` is not loaded from the blob
    * store. Rejects with LETTER_NOT_FOUND or LETTER_BUSY.
    */
   async show(id: string, maxBytes?: number): Promise<Editable> {
-    this.#coming = await waitForLetters(this.#deps, { ids: [id], unreadable: false });
+    await this.waitForIndex({ ids: [id], unreadable: false });
     return openForEdit(this.#deps, id, maxBytes);
   }
 
   async plan(options: ReplayOptions): Promise<PlannedLetter[]> {
     await this.#instance.ports.recovery?.completed();
-    this.#coming = await waitForLetters(this.#deps, options.filter, { signal: options.signal });
+    await this.waitForIndex(options.filter, { signal: options.signal });
     return Replay.plan(this.#deps, options);
   }
 
@@ -145,8 +105,7 @@ export class DeadLetters {
     await this.#instance.ports.recovery?.completed();
     const onProgress = (done: number, of: number): void =>
       options.onProgress?.({ step: 'arriving', done, refused: 0, of });
-    const coming = await waitForLetters(this.#deps, options.filter, { signal: options.signal, onProgress });
-    this.#coming = coming;
+    const coming = await this.waitForIndex(options.filter, { signal: options.signal, onProgress });
     const report = await Replay.run(this.#deps, options);
     return { ...report, left: report.left + coming, coming };
   }
@@ -168,15 +127,15 @@ export class DeadLetters {
     reason: string,
     limit?: number,
   ): Promise<Discarded & { readonly coming: number }> {
-    this.#coming = await waitForLetters(this.#deps, filter);
-    return { ...(await discardLetters(this.#deps, filter, reason, limit)), coming: this.#coming };
+    await this.waitForIndex(filter);
+    return { ...(await discardLetters(this.#deps, filter, reason, limit)), coming: this.coming };
   }
 
   async export(
     filter: LetterFilter,
     write: (line: ExportedLetter, of: number) => Promise<void> | void,
   ): Promise<{ exported: number; missing: number }> {
-    this.#coming = await waitForLetters(this.#deps, filter);
+    await this.waitForIndex(filter);
     const { letters: of } = await statsOf(this.#deps, filter);
     return exportLetters(this.#deps, pagesOf(this.#deps, filter), of, write);
   }

@@ -6,6 +6,7 @@ import type { BreakerStore } from '../../core/policies/breakers/redis-store.js';
 import { fleetBreaker, tenantBreaker } from '../../core/policies/breakers/rules.js';
 import { schemaDigest } from '../../core/queue/dead-letters/last-success.js';
 import type { Tally, TallyQuery } from '../../core/queue/dead-letters/store.js';
+import type { AncestryStores } from '../../core/tasks/replay/ancestry.js';
 import { Ancestry } from '../../core/tasks/replay/ancestry.js';
 import { type LetterDeps, pagesOf } from './find.js';
 import { causesOfCallers, type Linked } from './rules/causes.js';
@@ -14,7 +15,7 @@ import { type CapabilityFacts, groupTallies, type LetterGroup } from './rules/gr
 import { standingsOf } from './superseded.js';
 import { countLetters, hasStoredCounts, talliesOf } from './tallies.js';
 
-type GroupDeps = LetterDeps & { readonly breakers: BreakerStore };
+export type GroupDeps = AncestryStores & Pick<LetterDeps, 'agents' | 'clock'> & { readonly breakers: BreakerStore };
 export type GroupRange = Pick<TallyQuery, 'after' | 'limit'>;
 
 /** The largest group first. With a range, the groups in it and possibly others. */
@@ -45,7 +46,7 @@ export async function groupsOf(deps: GroupDeps, filter: LetterFilter, range: Gro
 type Standing = Linked & { readonly isSuperseded: boolean };
 
 /** The matching dead letters that are superseded, that a caller waits for, or that are of such a caller. */
-async function linkedLetters(deps: LetterDeps, filter: LetterFilter): Promise<Standing[]> {
+async function linkedLetters(deps: AncestryStores, filter: LetterFilter): Promise<Standing[]> {
   const found = new Map<string, Standing>();
   const ancestry = new Ancestry(deps);
   // The index of a tenant is narrower than the linked runs of all tenants.
@@ -102,7 +103,10 @@ export interface LetterStats {
 
 const AGES = { '1h': 3_600_000, '1d': 86_400_000, '7d': 7 * 86_400_000 };
 
-export async function statsOf(deps: LetterDeps, filter: LetterFilter): Promise<LetterStats> {
+export async function statsOf(
+  deps: Pick<LetterDeps, 'clock' | 'letters' | 'tasks'>,
+  filter: LetterFilter,
+): Promise<LetterStats> {
   // A workflow retires the tasks of its steps without settling their dead letters. Reading these removes them.
   if (hasStoredCounts(filter)) for await (const _ of pagesOf(deps, {}, { names: await deps.letters.linkedRuns() }));
   const now = deps.clock.now();

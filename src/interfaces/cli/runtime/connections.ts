@@ -9,6 +9,7 @@ import { type ConnectOptions, connectAs } from '../../../app/client/connect.js';
 import { openPartitions, type Partitions } from '../../../app/client/partitions.js';
 import { journalOf, redisStores, type StoreReader, type Stores } from '../../../app/stores.js';
 import { reason } from '../../../base/bus/amqp-errors.js';
+import type { Bus } from '../../../base/bus/port.js';
 import { BrokerUnavailable, StoreUnreachable } from '../../../base/errors/errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { clientTls } from '../../../base/net/tls.js';
@@ -101,10 +102,33 @@ export async function withStores<T>(work: (stores: StoreReader) => Promise<T>): 
   });
 }
 
-async function inspectQueues(config: Config & { readonly AMQP_URL: string }, queues: readonly string[]) {
+/** Like withStores(), for commands that also read queues. Unlike a client, they have no mailbox and no subscriptions. */
+export async function withStoresAndBus<T>(work: (stores: StoreReader, bus: Bus) => Promise<T>): Promise<T> {
+  const config = liveConfig();
+  await checkBroker(config.AMQP_URL);
+  const opening = openCommandBus(config);
+  // RabbitMQ answers while the stores are opened, and its error must wait until then.
+  const opened = opening.catch(() => undefined);
+  try {
+    return await withStores(async (stores) => work(stores, await opening));
+  } finally {
+    await (await opened)?.close();
+  }
+}
+
+async function openCommandBus(config: LiveConfig, openTimeoutMs?: number): Promise<Bus> {
   const { openBus } = await import('../../../base/bus/bus.js');
-  const urls = config.AMQP_URL.split(',');
-  const bus = await openBus({ urls, tls: { ...clientTls(config, 'amqp') }, name: 'muster-cli', openTimeoutMs: 2000 });
+  return openBus({
+    urls: config.AMQP_URL.split(','),
+    tls: { ...clientTls(config, 'amqp') },
+    name: 'muster-cli',
+    topology: config.MUSTER_TOPOLOGY,
+    openTimeoutMs,
+  });
+}
+
+async function inspectQueues(config: LiveConfig, queues: readonly string[]) {
+  const bus = await openCommandBus(config, 2000);
   try {
     return await Promise.all(queues.map((queue) => bus.inspect(queue)));
   } finally {

@@ -4,6 +4,7 @@ import { describeError } from '../../../../base/errors/describe.js';
 import { type ErrorRecord, propertyOf } from '../../../../base/errors/record.js';
 import { indentedJson } from '../../../../base/json/parse.js';
 import { redactBody, redactPayload } from '../../../../base/telemetry/redact.js';
+import { systemClock, systemRandom } from '../../../../base/time/clock.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { count } from '../../../../base/wording.js';
 import { logsOfFailure } from '../../../../core/data/output/logs/read.js';
@@ -12,6 +13,7 @@ import { CODES_WITH_REMEDY, remedyCommand } from '../../../../core/tasks/replay/
 import { resolveSourceId } from '../../../../core/tasks/source-id.js';
 import { type DeadLetter, DeadLetters, type LetterGroup } from '../../../../modules/dead-letters/dead-letters.js';
 import type { Notice } from '../../../../modules/dead-letters/notice.js';
+import { LetterReader } from '../../../../modules/dead-letters/reader.js';
 import { editCommand, needsEdit } from '../../../../modules/dead-letters/rules/advice.js';
 import type { LetterFilter } from '../../../../modules/dead-letters/rules/filter.js';
 import { capabilitiesOf } from '../../../../modules/dead-letters/rules/groups.js';
@@ -23,7 +25,7 @@ import { lastLinesText } from '../../output/log-lines.js';
 import { namedTable } from '../../output/named-table.js';
 import { columns, type Output, paint, pairs, table } from '../../output/output.js';
 import { type Args, type Options, text } from '../../program/command.js';
-import { withClient } from '../../runtime/connections.js';
+import { withClient, withStoresAndBus } from '../../runtime/connections.js';
 import { filterOf, warnIfIncomplete } from './options.js';
 
 const MAX_MESSAGES = 5;
@@ -236,12 +238,13 @@ function showText(
 async function withLetters(
   output: Output,
   options: Options,
-  work: (deadLetters: DeadLetters, filter: LetterFilter, now: number, tasks: TaskLookup) => Promise<void>,
+  work: (deadLetters: LetterReader, filter: LetterFilter, now: number, tasks: TaskLookup) => Promise<void>,
 ): Promise<void> {
-  return withClient(async ({ instance }) => {
-    const now = instance.ports.clock.now();
-    const deadLetters = await DeadLetters.of(instance);
-    await work(deadLetters, filterOf([], options, now), now, instance.ports.tasks);
+  return withStoresAndBus(async (stores, bus) => {
+    const now = systemClock.now();
+    const prefix = stores.config.MUSTER_PREFIX;
+    const deadLetters = new LetterReader({ ...stores, bus, prefix, clock: systemClock, random: systemRandom });
+    await work(deadLetters, filterOf([], options, now), now, stores.tasks);
     warnIfIncomplete(output, deadLetters);
   });
 }
