@@ -9,7 +9,6 @@ import type { CorePorts } from '../../core/instance.js';
 import { messagesIn } from '../../core/queue/dead-letters/message.js';
 import { attributeLetters } from './release-0.1/attribute.js';
 import type { LetterFilter } from './rules/filter.js';
-import type { ScanDeps } from './scan-queue.js';
 
 export type ArrivalDeps = Pick<CorePorts, 'agents' | 'bus' | 'clock' | 'letters' | 'random' | 'tasks'> & {
   readonly prefix: string;

@@ -83,17 +83,14 @@ export class LostChanges {
 
   /** The journal has only the digests of an edit, since it outlasts the erasure of a tenant. */
   async #findEdits(): Promise<void> {
-    const { ports, emitter, config } = this.#instance;
+    const { ports, config } = this.#instance;
     const digests = new Map<string, unknown>();
     for await (const { object, details } of this.#entries('letter.edit'))
       if (details?.after !== undefined) digests.set(object, details.after);
     if (digests.size === 0) return;
     const ids = [...digests.keys()];
     // A workflow that the recovery has restored gets a new dead letter under the same id.
-    const coming = await waitForLetters(
-      { ...ports, emitter, prefix: config.MUSTER_PREFIX },
-      { ids, unreadable: false },
-    );
+    const coming = await waitForLetters({ ...ports, prefix: config.MUSTER_PREFIX }, { ids, unreadable: false });
     if (coming > 0) throw Recovering('a manager has yet to publish dead letters');
     const edited = await ports.letters.edited(ids);
     for (const [id, digest] of digests)
