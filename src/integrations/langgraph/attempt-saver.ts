@@ -147,8 +147,7 @@ export class AttemptSaver extends MusterSaver {
     for (const node of namespace?.split('|') ?? []) this.#interrupted.add(taskIdOf(node));
   }
 
-  /** See call-ids.ts. */
-  /** Stores the value with the task, unless the key has one. Resolves to the one that counts. */
+  /** Stores the value with the task, unless the key has one. Resolves to the one that counts. See call-ids.ts. */
   async firstValue<T extends string | number>(key: string, value: T): Promise<T> {
     const { id: task, token, client } = this.#context;
     const claim = () => servicesOf(client).tasks.once(task, token, CALL + key, JSON.stringify(value));
