@@ -124,9 +124,9 @@ it('a claim whose response was lost runs within two seconds when the claim is re
 });
 
 it('an agent stops even while the store is unavailable, and makes no further calls', async () => {
-  const task = await pass(client.submit('work'));
   lossy.lose('settle', Number.POSITIVE_INFINITY);
   lossy.lose('release', Number.POSITIVE_INFINITY);
+  const task = await pass(client.submit('work'));
   await pass(
     (async () => {
       while (lossy.lost === 0) await new Promise<void>((resolve) => clock.after(50, resolve));

@@ -256,6 +256,8 @@ it('groups dead letters by failure, and reports what changed for each group', as
     () => fleet.client.instance.ports.letters.successes(),
     (known) => known.size === 1,
   );
+  // A success and a failure in the same millisecond have no order.
+  await fleet.sleep(2);
   mode = 'fail';
   await dead(4);
   await fleet.client.submit('work', { n: 'x' } as never);

@@ -67,10 +67,7 @@ function reasonOf({ kind }: BacklogGroup, cause: WaitCause): Wait['reason'] {
   return kind === 'delayed' ? 'scheduled' : kind;
 }
 
-function openBreaker(
-  { capability, release }: BacklogGroup,
-  { breakers, agents, ranks }: Situation,
-) {
+function openBreaker({ capability, release }: BacklogGroup, { breakers, agents, ranks }: Situation) {
   const names = fleetWideBreakers(capability, undefined, release ?? standingOf(capability, agents, ranks).current);
   const open = breakers.find(({ name, state }) => names.includes(name) && state?.state !== 'closed');
   return open?.state && { ...open.state, name: open.name };
