@@ -12,7 +12,7 @@ import * as managers from '@langchain/core/callbacks/manager';
 import * as chatModels from '@langchain/core/language_models/chat_models';
 import * as textModels from '@langchain/core/language_models/llms';
 import type { LLMResult } from '@langchain/core/outputs';
-import { ensureConfig, type RunnableConfig } from '@langchain/core/runnables';
+import * as runnables from '@langchain/core/runnables';
 import * as callers from '@langchain/core/utils/async_caller';
 import type { ReportedUsage } from '../ai/remote-contract.js';
 import { separatingCallIds, separatingStreamedIds } from './call-ids.js';
@@ -68,6 +68,8 @@ interface Call {
   readonly outer: Watcher | undefined;
   /** Takes the place of fetch(), which is its first argument. */
   readonly fetch?: (send: Fetch, ...request: Parameters<Fetch>) => Promise<Response>;
+  /** Set until Runnable.batch() has reached its AsyncCaller. `around` is the call in which the batch has begun. */
+  readonly batch?: { readonly around: Call | undefined };
 }
 
 interface Start {
@@ -157,7 +159,7 @@ const meteredEvents =
       const caller = findCaller();
       if (caller === undefined || ['v1', 'v2'].includes(Object(options).version))
         return method.call(this, input, options, ...rest);
-      const { callbacks, metadata } = ensureConfig(options as RunnableConfig);
+      const { callbacks, metadata } = runnables.ensureConfig(options as runnables.RunnableConfig);
       const findMeter = () => meterIn(callbacks) ?? caller.findMeter();
       const model = reportingEvents(this as chatModels.BaseChatModel, metadata, findMeter);
       return asOneCall(() => method.call(model, input, options, ...rest));
@@ -218,12 +220,20 @@ const meteredFetch = (send: Method): Method =>
     return own === undefined ? send.apply(this, request) : own(send as Fetch, ...(request as Parameters<Fetch>));
   };
 
+/** Runnable.batch() passes whole invocations to an AsyncCaller, only to limit their concurrency. They are no requests. */
+const markingBatch = (method: Method): Method =>
+  function (...args) {
+    const batch = { around: currentCall.getStore() };
+    return currentCall.run({ outer: undefined, batch }, () => method.apply(this, args));
+  };
+
 /** For a method of AsyncCaller whose argument at `index` sends the request. */
 const reportingRetries =
   (index: number, findCaller: FindCaller) =>
   (method: Method): Method =>
     async function (...args) {
       const call = currentCall.getStore();
+      if (call?.batch !== undefined) return currentCall.run(call.batch.around, () => method.apply(this, args));
       const caller = call === undefined ? findCaller() : undefined;
       const request = args[index] as Request;
       if (caller !== undefined)
@@ -266,13 +276,19 @@ function wrap(owner: object, name: string, wrapper: (method: Method) => Method):
 /** Wrapped in a string, because the build would rewrite import() to require(). */
 export const importModule = new Function('name', 'return import(name)') as (name: string) => Promise<unknown>;
 
-type Build = readonly [typeof chatModels, typeof textModels, typeof managers, typeof callers];
+type Build = readonly [typeof chatModels, typeof textModels, typeof managers, typeof callers, typeof runnables];
 
-const PATHS = ['language_models/chat_models', 'language_models/llms', 'callbacks/manager', 'utils/async_caller'];
+const PATHS = [
+  'language_models/chat_models',
+  'language_models/llms',
+  'callbacks/manager',
+  'utils/async_caller',
+  'runnables/index',
+];
 
 /** The CommonJS and ES module builds of LangChain have separate classes, and a program may use either, of any copy. */
 export async function hookModels(findCaller: FindCaller): Promise<void> {
-  const hook = ([{ BaseChatModel }, { BaseLLM }, { CallbackManager }, { AsyncCaller }]: Build): void => {
+  const hook = ([{ BaseChatModel }, { BaseLLM }, { CallbackManager }, { AsyncCaller }, { Runnable }]: Build): void => {
     wrap(BaseChatModel.prototype, 'generate', (method) => separatingCallIds(meteredGenerate(findCaller)(method)));
     wrap(BaseChatModel.prototype, 'streamEvents', meteredEvents(findCaller));
     wrap(BaseLLM.prototype, 'generate', meteredGenerate(findCaller));
@@ -283,11 +299,12 @@ export async function hookModels(findCaller: FindCaller): Promise<void> {
     wrap(CallbackManager, 'configure', addingMeter);
     wrap(CallbackManager.prototype, 'handleChatModelStart', throwingRefusal);
     wrap(CallbackManager.prototype, 'handleLLMStart', throwingRefusal);
+    wrap(Runnable.prototype, 'batch', markingBatch);
     wrap(AsyncCaller.prototype, 'call', reportingRetries(0, findCaller));
     wrap(AsyncCaller.prototype, 'callWithOptions', reportingRetries(1, findCaller));
   };
   wrap(globalThis, 'fetch', meteredFetch);
-  hook([chatModels, textModels, managers, callers]);
+  hook([chatModels, textModels, managers, callers, runnables]);
   const hookLoaded = async (load: (path: string) => unknown): Promise<void> => {
     const modules = await Promise.allSettled(PATHS.map(async (path) => load(path)));
     const loaded = modules.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
@@ -298,5 +315,6 @@ export async function hookModels(findCaller: FindCaller): Promise<void> {
     hookLoaded((path) => require(join(folder, 'dist', `${path}.cjs`))),
     hookLoaded((path) => importModule(pathToFileURL(join(folder, 'dist', `${path}.js`)).href)),
   ]);
-  await Promise.all([hookLoaded((path) => importModule(`@langchain/core/${path}`)), ...others]);
+  const own = hookLoaded((path) => importModule(`@langchain/core/${path.replace('/index', '')}`));
+  await Promise.all([own, ...others]);
 }

@@ -9,6 +9,7 @@ import { BaseLLM } from '@langchain/core/language_models/llms';
 import { AIMessage, AIMessageChunk, HumanMessage } from '@langchain/core/messages';
 import { ChatGenerationChunk } from '@langchain/core/outputs';
 import { StringPromptValue } from '@langchain/core/prompt_values';
+import { RunnableLambda } from '@langchain/core/runnables';
 import { AsyncCaller } from '@langchain/core/utils/async_caller';
 import { z } from 'zod';
 import { capability } from '../../../src/core/worker/capability.js';
@@ -182,7 +183,8 @@ beforeAll(async () => {
   stage = await Stage.open();
   const single = { retry: { max_attempts: 1 }, breaker: false } as const;
   const ask = async () => ({ log: [JSON.stringify(await code()) ?? ''] });
-  await stage.start(capability('handler', single).handle(ask), graphCapability('graph', parallel({ ask }), single));
+  await stage.start(capability('handler', single).handle(ask));
+  await stage.start(graphCapability('graph', parallel({ ask }), single));
 });
 afterAll(async () => {
   provider.close().closeAllConnections();
@@ -237,6 +239,38 @@ it('a budget stops new embedding models that send their requests together', asyn
   const text = ' word'.repeat(500);
   const embed = () => Promise.all(Array.from({ length: 10 }, () => new Vectors({}).embedQuery(text)));
   expect(await run(embed, 1000)).toMatchObject({ error: 'BUDGET_SPENT', requests: 1, tokens: 600 });
+});
+
+describe('batch() of a runnable', () => {
+  const embedder = (model: Embeddings) => RunnableLambda.from((text: string) => model.embedQuery(text));
+
+  it('charges each task for its requests to an embedding model that they share', async () => {
+    const shared = embedder(new Vectors({ maxConcurrency: 1 }));
+    const { promise: haveBegun, resolve } = Promise.withResolvers<void>();
+    let begun = 0;
+    code = async () => {
+      if (++begun === 2) resolve();
+      await haveBegun;
+      return shared.batch(['a', 'b']);
+    };
+    const spending = async (place: string) => {
+      const task = await stage.client.submit(place, {}, { budget: { tokens: 100_000 } });
+      await stage.client.result(task);
+      return (await stage.client.budgets.get(task))?.spent.tokens;
+    };
+    expect(await Promise.all([spending('handler'), spending('graph')])).toEqual([1200, 1200]);
+  });
+
+  it('does not retry a request that the budget has refused', async () => {
+    const embed = () => embedder(new Vectors({})).batch(['Hi']);
+    expect(await run(embed, 1)).toMatchObject({ error: 'BUDGET_SPENT', requests: 0 });
+  });
+
+  it("leaves the requests of the program's own client to that program", async () => {
+    const ask = (input: string) => post('embeddings', { model: 'gpt-4o', input }).then((response) => response.json());
+    const result = await run(() => RunnableLambda.from(ask).batch(['Hi']), 1);
+    expect(result).toMatchObject({ error: undefined, requests: 1, tokens: undefined });
+  });
 });
 
 describe("a chat model's low-level request", () => {
