@@ -6,6 +6,8 @@ import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 
 const CORE = '@langchain/core';
+/** A copy is recognized by this file, because an alias installs it under another name. */
+const CORE_FILE = 'dist/language_models/chat_models.cjs';
 
 /** Their folders, without the copy that Muster imports. */
 export function otherCopies(): string[] {
@@ -16,8 +18,10 @@ export function otherCopies(): string[] {
     const folder = realpathSync(modules);
     if (visited.has(folder)) return;
     visited.add(folder);
-    if (existsSync(join(folder, CORE, 'dist'))) copies.add(realpathSync(join(folder, CORE)));
-    for (const each of packagesIn(folder)) search(join(each, 'node_modules'));
+    for (const each of packagesIn(folder)) {
+      if (existsSync(join(each, CORE_FILE))) copies.add(realpathSync(each));
+      search(join(each, 'node_modules'));
+    }
   };
   const programs = process.argv.slice(1, 2).filter(existsSync);
   for (const file of [__filename, join(process.cwd(), 'package.json'), ...programs.map((each) => realpathSync(each))])

@@ -27,14 +27,14 @@ it('charges the first call of a model that a program imports as an ES module', a
   expect(JSON.parse(stdout).tokens).toBeGreaterThan(0);
 });
 
-it('charges a model whose package has its own copy of @langchain/core', async () => {
+it.each(['@langchain/core', 'alias'])('charges a model whose package has its own copy, %s', async (name) => {
   const folder = await mkdtemp(join(tmpdir(), 'muster-copies-'));
   try {
     const models = join(folder, 'app/node_modules/models');
     const filter = (file: string) => !/\.(map|c?ts)$/.test(file);
-    const core = 'node_modules/@langchain/core';
-    await cp(join(root, core), join(models, core), { recursive: true, filter });
-    await writeFile(join(models, 'index.mjs'), "export * from '@langchain/core/utils/testing';");
+    const copy = join(models, 'node_modules', name);
+    await cp(join(root, 'node_modules/@langchain/core'), copy, { recursive: true, filter });
+    await writeFile(join(models, 'index.mjs'), `export * from '${name}/utils/testing';`);
     await symlink(join(root, 'node_modules'), join(folder, 'node_modules'));
     await symlink(root, join(folder, 'app/node_modules/muster'));
     const program = PROGRAM.replace('@langchain/core/utils/testing', 'models/index.mjs');
