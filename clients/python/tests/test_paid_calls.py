@@ -390,6 +390,28 @@ def test_pending_batched_requests_hold_their_reservations(muster_world: World, i
     assert (len(requests), muster_world.client.task(task)["cost"]["tokens"]) == (2, 1200)
 
 
+@pytest.mark.parametrize("place", ["handler", "workflow", "thread"])
+def test_a_batch_that_the_budget_has_split_is_submitted_to_its_end(muster_world: World, place: str) -> None:
+    # Only a full batch is submitted, and the budget has room for two reservations at a time.
+    batching = BatchModelRequests(max_requests=3, max_wait=None, poll_interval=SOON)
+    capabilities: Any = [batching, MusterDurability()] if place == "workflow" else [batching]
+    model = Scripted(answer, model_name="gpt-5", settings={"max_tokens": 2000})
+    batched = ai.Agent(model, name="batched", capabilities=capabilities)
+
+    async def ask() -> int:
+        return len(await asyncio.gather(*(batched.run(f"Hi {n}") for n in range(3))))
+
+    def in_thread() -> int:
+        return asyncio.run(ask())
+
+    worker = Agent("batcher")
+    code: Any = in_thread if place == "thread" else ask
+    worker.workflow("ask")(code) if place == "workflow" else worker.capability("ask")(code)
+    muster_world.start(worker)
+    task = muster_world.client.submit("ask", budget={"tokens": 5000})
+    assert (muster_world.result(task), muster_world.client.task(task)["cost"]["tokens"]) == (3, 1800)
+
+
 def test_a_batched_request_keeps_its_reservation_while_its_workflow_is_suspended(muster_world: World) -> None:
     capabilities: Any = [BatchModelRequests(max_wait=SOON, poll_interval=timedelta(seconds=30)), MusterDurability()]
     batched = ai.Agent(Scripted(answer, model_name="gpt-5"), name="batched", capabilities=capabilities)
