@@ -30,9 +30,8 @@ export const exportTenant = route({
     dataOf(instance);
     const actor = actorOf(principal, instance.config);
     const { hidesErrors } = projectionFor(principal);
-    const body = ndjsonStream(principal, async (send) => {
-      const write = async (line: object) => (hidesErrors && Object(line).kind === 'log' ? undefined : send(line));
-      await writeExport(instance, params.tenant, { actor, write });
+    const body = ndjsonStream(principal, async (write) => {
+      await writeExport(instance, params.tenant, { actor, isForTenant: hidesErrors, write });
     });
     return { status: 200, body };
   },

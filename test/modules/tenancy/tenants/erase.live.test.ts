@@ -1,6 +1,7 @@
 // Two tenants store a marker in everything. After one is erased, every key, row, message and blob is searched for it.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { capability, workflow } from '../../../../src/index.js';
 import { startErasure } from '../../../../src/modules/tenancy/tenants/data/erase.js';
 import { exportTenant } from '../../../../src/modules/tenancy/tenants/data/export.js';
 import { environmentOf, FOLDER, json, muster } from '../../../interfaces/cli/terminal.js';
@@ -37,9 +38,10 @@ let planted: Planted;
 let w: World;
 afterEach(() => planted.close());
 
-async function exported(tenant: string): Promise<Record<string, unknown>[]> {
+async function exported(tenant: string, isForTenant = false): Promise<Record<string, unknown>[]> {
   const lines: Record<string, unknown>[] = [];
-  await exportTenant(w.client.instance, tenant, { actor: 'test', write: (line) => void lines.push({ ...line }) });
+  const write = (line: object) => void lines.push({ ...line });
+  await exportTenant(w.client.instance, tenant, { actor: 'test', isForTenant, write });
   return JSON.parse(JSON.stringify(lines.slice(1)));
 }
 
@@ -194,4 +196,26 @@ describeWithPostgres('with PostgreSQL', () => {
     async () => ({ MUSTER_POSTGRES_URL: await postgresUrl() }),
     [...EVERYWHERE, ...[...TABLES, ...ARCHIVE, ...CHATS].map((table) => `postgres ${table}`)],
   );
+});
+
+it("omits the results of steps and once() from a tenant's own export, also as blobs", async () => {
+  planted = await tenantWorld({});
+  ({ w } = planted);
+  const large = (word: string): string => word.repeat(20_000);
+  const report = workflow('report', async (_, flow) => {
+    await flow.step('draft', () => large('unmasked'));
+    return flow.task('mask', mask, {});
+  });
+  const mask = capability('mask').handle(async (_, context) => {
+    await context.once('small', () => 'unmasked');
+    await context.once('large', () => large('still unmasked'));
+    return large('published');
+  });
+  await w.join('reporter', [report, mask]);
+  await w.client.result(await w.client.submit(report, {}, { tenant: A }));
+  const wordsFor = async (isForTenant: boolean) => {
+    const text = JSON.stringify(await exported(A, isForTenant));
+    return ['unmasked', 'published'].filter((word) => text.includes(word));
+  };
+  expect([await wordsFor(false), await wordsFor(true)]).toEqual([['unmasked', 'published'], ['published']]);
 });

@@ -101,14 +101,14 @@ export const isBelow = (blob: string, roots: readonly string[]): boolean =>
 
 /** Follows each line with the content of the blobs that it is the first to refer to. */
 export async function* withBlobs(
-  { instance, problem }: Visit,
+  { instance, problem, shown = (line) => line }: Visit,
   roots: readonly string[],
   lines: Iterable<object> | AsyncIterable<object>,
 ): AsyncGenerator<object> {
   const seen = new Set<string>();
   for await (const line of lines) {
     yield line;
-    for (const ref of refsIn(line)) {
+    for (const ref of refsIn(shown(line))) {
       const { blob } = ref;
       if (seen.has(blob) || !isBelow(blob, roots)) continue;
       seen.add(blob);

@@ -17,6 +17,8 @@ export interface Visitor {
   /** Counts, exports or erases. The walk continues when it resolves. */
   found(kind: Kind, found: Found): Promise<void>;
   problem(problem: Problem): void;
+  /** What the reader of an export gets of a line, if not all of it. undefined: nothing. */
+  readonly shown?: (line: object) => object | undefined;
 }
 
 export interface Visit extends Visitor {
