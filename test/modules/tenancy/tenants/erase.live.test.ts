@@ -204,7 +204,7 @@ it("omits the results of steps and once() from a tenant's own export, also as bl
   const large = (word: string): string => word.repeat(20_000);
   const report = workflow('report', async (_, flow) => {
     await flow.step('draft', () => large('unmasked'));
-    return flow.task('mask', mask, {});
+    return flow.task('mask', 'mask', {});
   });
   const mask = capability('mask').handle(async (_, context) => {
     await context.once('small', () => 'unmasked');
