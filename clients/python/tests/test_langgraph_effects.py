@@ -139,7 +139,8 @@ def test_a_node_begins_nothing_new_before_it_has_read_its_refusal(muster_world: 
 
 @pytest.mark.parametrize("approved", ["ann", "bob", None])
 @pytest.mark.parametrize("refuses", [True, False])
-def test_a_no_holds_beside_another_decision(muster_world: World, approved: Any, refuses: bool) -> None:
+@pytest.mark.parametrize("pauses", [True, False])
+def test_a_no_holds_beside_another_decision(muster_world: World, approved: Any, refuses: bool, pauses: bool) -> None:
     limits = [50]
 
     def refund(state: Any) -> None:
@@ -156,7 +157,8 @@ def test_a_no_holds_beside_another_decision(muster_world: World, approved: Any, 
             muster_world.client.approve(task, key=each.key, data=each.question == approved)
         else:
             muster_world.client.refuse(task, "Fraud", key=each.key)
-        muster_world.advance(5)
+        if pauses:
+            muster_world.advance(5)
     with deployed(graph):
         assert error_of(muster_world, task) == ("QUESTION_REFUSED" if refuses else "GRAPH_CHANGED")
     assert set(did) <= {approved}

@@ -301,6 +301,10 @@ describe("a chat model's low-level request", () => {
       await read(caller.call(async () => ReadableStream.from(STREAMS['chat/completions']))),
     ];
     expect(await run(ask, 100_000)).toMatchObject({ error: undefined, tokens: 1200 });
+    const endless = async () => {
+      for (;;) await caller.call(async () => ANSWERS['chat/completions']);
+    };
+    expect(await run(endless, 1000)).toMatchObject({ error: 'BUDGET_SPENT', tokens: 1800 });
   });
 });
 

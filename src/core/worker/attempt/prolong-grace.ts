@@ -17,7 +17,7 @@ export function prolongGraceUntil(returned: Promise<void>, attempt: Attempt): vo
   const renew = (elapsedMs: number): void => {
     if (elapsedMs === GRACE_MS)
       attempt.warn(
-        `The handler has ignored its signal for ${GRACE_MS / 1000} s, and keeps its locks, order key and limits until it returns. Pass context.signal to what it calls. To let the next task start, stop its agent, or free its locks with 'muster lock free --task ${id}'`,
+        `The handler has ignored its signal for ${GRACE_MS / 1000} s, and keeps its locks, order key and limits until it returns. Pass context.signal to what it calls. To let the next task start, stop its agent, or free its locks with 'muster lock free --task ${id} --reason TEXT'`,
       );
     if (elapsedMs === GRACE_MS)
       inBackground(emitter, 'note an overrun', ports.tasks.progress(id, token, 0, overrunNote(attempt.attempt)));
