@@ -60,6 +60,8 @@ export class Fleet {
   responseMs = 0;
   running = 0;
   losesAssignments = false;
+  /** Assigned tasks arrive together with the next notice, as when an agent reads both from its connection at once. */
+  delaysAssignments = false;
   readonly #onMissed: (() => void)[] = [];
   readonly #capabilities: number;
   #client: Client | undefined;
@@ -116,10 +118,20 @@ export class Fleet {
     ports.tasks.pick = (request) => respond(pick(request));
     ports.tasks.settle = (settlement) =>
       respond(this.settleMs === 0 ? settle(settlement) : sleep(clock, this.settleMs).then(() => settle(settlement)));
-    const { onAssigned } = ports.tasks;
+    const { onAssigned, onNotice } = ports.tasks;
+    const delayed: (() => void)[] = [];
+    ports.tasks.onNotice = (holder, listener) =>
+      onNotice(holder, (notice) => {
+        for (const deliver of delayed.splice(0)) deliver();
+        listener(notice);
+      });
     ports.tasks.onAssigned = (holder, listener, onMissed) => {
       this.#onMissed.push(onMissed);
-      return onAssigned(holder, (task) => this.losesAssignments || listener(task), onMissed);
+      const receive: typeof listener = (task) => {
+        if (this.delaysAssignments) delayed.push(() => listener(task));
+        else if (!this.losesAssignments) listener(task);
+      };
+      return onAssigned(holder, receive, onMissed);
     };
     const offers = Array.from({ length: this.#capabilities }, (_, i) =>
       capability(`c${i}`, { breaker: BREAKER }).handle(async (input, context) => {

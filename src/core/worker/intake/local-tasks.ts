@@ -6,7 +6,8 @@
 //   assigned by the store:                 prefetched -> verifying ---+
 //   picked:                                              granted -----+
 //
-// A task also passes through 'verifying' after 'claiming' or 'granted' if there is reason to doubt the grant.
+// A task also passes through 'verifying' after 'claiming' or 'granted' if there is reason to doubt the grant. A
+// cancellation returns it from there to 'granted'.
 
 import { InFlightMap } from '../../../base/async/in-flight-map.js';
 import type { Delivery } from '../../../base/bus/port.js';
@@ -130,6 +131,11 @@ export class LocalTasks {
     if (entries.length === 1) this.#byId.delete(work.id);
     else entries.splice(entries.indexOf(work), 1);
     work.id = undefined;
+  }
+
+  /** A check of the task's grant that has already begun no longer counts. */
+  unverify(id: string): void {
+    for (const work of this.#byId.get(id) ?? []) if (work.state === 'verifying') this.set(work, 'granted');
   }
 
   count(state: WorkState): number {

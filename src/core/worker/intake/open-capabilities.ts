@@ -220,6 +220,13 @@ export class OpenCapabilities {
     return state.offer;
   }
 
+  /** Call it if the task does not start after offer(). Another task may then be the probe. */
+  withdraw({ task }: LocalWork): void {
+    const { id } = task!.grant;
+    for (const probe of this.#probes.get(id) ?? []) void probe.end('released');
+    this.#probes.delete(id);
+  }
+
   /** Call it when an attempt has ended. Records its result for the breakers, or completes the probe. */
   ended(attempt: Ended, end: AttemptEnd | 'abandoned'): void {
     const { id, capability, message, timeoutMs } = attempt;

@@ -107,6 +107,9 @@ export class TaskRunner {
       if (releaseWatch !== undefined && (await this.#leavesToOtherRelease(work.task!))) return this.#decline(work);
       const offer = await openCapabilities.offer(work);
       if (openCapabilities.leavesToOthers(work)) return this.#decline(work);
+      // A cancellation may have arrived since the check began. Nothing may be awaited between here and the attempt.
+      while (this.#isDoubted(work))
+        if (!(await this.#verify(work, instance.ports.clock.monotonic()))) return openCapabilities.withdraw(work);
       const { answer, slotFree } = await this.#perform(work, slot, offer);
       if (answer !== 'abandoned' && answer.retryInMs !== undefined) onRetry(answer.retryInMs);
       if (answer !== 'abandoned' && hasReleased(answer)) await dispatchReleased(instance, answer);
@@ -419,9 +422,11 @@ export class TaskRunner {
 
   /** Ends the attempt of a task that was cancelled, or that another agent may have. */
   abandon(id: string, why: Error): void {
-    const running = this.#deps.tasks.running(id);
-    if (running === undefined) this.#deps.verifier.doubt(id);
-    else running.attempt!.abandon(why);
+    const { tasks, verifier } = this.#deps;
+    const running = tasks.running(id);
+    if (running !== undefined) return running.attempt!.abandon(why);
+    verifier.doubt(id);
+    tasks.unverify(id);
   }
 
   /** Ends the attempts that Redis does not know. If it has lost their tasks too, they are stored again. */
