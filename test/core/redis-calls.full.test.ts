@@ -23,8 +23,8 @@ import { type World, world } from '../support/world.js';
 /** `calls`: round trips from any process. `commands`: those, and the commands that their scripts run. */
 const BUDGETS = {
   // One command each finds refused servers, an ended task with this id, a default expiration and more urgent tasks.
-  // Another finds the durable readers of its completion.
-  task: { calls: 2, commands: 32 },
+  // Another finds the durable readers of its completion. Two check that its agent listens, and send the task to it.
+  task: { calls: 2, commands: 34 },
   'code step': { calls: 1, commands: 6 },
   'task step': { calls: 7, commands: 62 },
   'turn of a tool loop': { calls: 14, commands: 105 },

@@ -13,16 +13,18 @@ export class TcpProxy {
   readonly #server: Server;
   readonly #pairs = new Set<{ readonly near: Socket; readonly far: Socket }>();
   #url = '';
+  #target: URL;
   #isRefusing = false;
   #isFrozen = false;
 
   private constructor(target: URL, change?: Change, changeReply?: Change) {
+    this.#target = target;
     this.#server = createServer((near) => {
       if (this.#isRefusing) {
         near.destroy();
         return;
       }
-      const far = connect(Number(target.port), target.hostname);
+      const far = connect(Number(this.#target.port), this.#target.hostname);
       const pair = { near, far };
       this.#pairs.add(pair);
       const end = () => {
@@ -86,6 +88,11 @@ export class TcpProxy {
   /** Injects bytes towards the clients as if from the server, which must be silent at this time. */
   inject(bytes: Buffer): void {
     for (const { near } of this.#pairs) near.write(bytes);
+  }
+
+  /** Later connections lead to this server, as when a host name gets a new address. */
+  retarget(target: string): void {
+    this.#target = new URL(target);
   }
 
   refuse(isRefusing: boolean): void {

@@ -13,12 +13,19 @@ local function send(instance, id, task, body, grant)
   parts[size + 3], parts[size + 4] = ',', body
 end
 
--- Call it once the tasks are recorded as held. -> by instance: true if it has not received its message
+-- Call it once the tasks are recorded as held. -> by instance: true if it is not subscribed, and was sent nothing
 local function flush()
   local unheard = {}
   for instance, parts in pairs(messages) do
-    parts[#parts + 1] = ']]'
-    unheard[instance] = redis.call('PUBLISH', KEY.assignedChannel(instance), table.concat(parts)) == 0 or nil
+    local channel = KEY.assignedChannel(instance)
+    -- After a failover, the agent may still listen on a replica or another node. Redis does not count it there, but
+    -- would forward the message, and the declined tasks would run twice.
+    if redis.call('PUBSUB', 'NUMSUB', channel)[2] == 0 then
+      unheard[instance] = true
+    else
+      parts[#parts + 1] = ']]'
+      redis.call('PUBLISH', channel, table.concat(parts))
+    end
     messages[instance] = nil
   end
   return unheard

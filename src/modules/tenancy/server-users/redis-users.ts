@@ -71,7 +71,7 @@ const WRITES = [
   'spop',
 ];
 const SORTED_WRITES = ['zadd', 'zrem', 'zpopmin', 'zremrangebyscore'];
-const RUNNING = ['eval', 'evalsha', 'publish', 'subscribe', 'unsubscribe'];
+const RUNNING = ['eval', 'evalsha', 'publish', 'subscribe', 'unsubscribe', 'pubsub|numsub'];
 /** The commands of every role that uses the store. */
 export const COMMANDS: readonly string[] = [
   ...CONNECTION,
@@ -89,7 +89,6 @@ export const MORE_COMMANDS: readonly string[] = [
   'exec',
   'scan',
   'zscan',
-  'pubsub|numsub',
   'pubsub|channels',
   'xadd',
   'xrange',
