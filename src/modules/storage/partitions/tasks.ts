@@ -204,10 +204,11 @@ export function joinTaskStores(stores: readonly TaskStore[], report?: Report): T
       return known.every(Boolean);
     },
     async onAssigned(...args) {
-      const ends = await router.all((store) => store.onAssigned(...args));
-      return () => {
-        for (const end of ends) end();
-      };
+      // The agent tries again after a failure, and a subscription that remained would deliver each task twice.
+      using subscribed = new DisposableStack();
+      await router.all(async (store) => subscribed.defer(await store.onAssigned(...args)));
+      const kept = subscribed.move();
+      return () => kept.dispose();
     },
     probeAssignments: async () => void (await router.all((store) => store.probeAssignments())),
     setGates: async (gates) => void (await router.all((store) => store.setGates(gates))),
