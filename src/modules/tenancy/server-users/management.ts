@@ -27,10 +27,11 @@ export function openManagement(url: string, timeoutMs = TIMEOUT_MS): Management 
     const secret = file === undefined ? decodeURIComponent(password) : readPassword(file);
     return Buffer.from(`${decodeURIComponent(username)}:${secret}`).toString('base64');
   };
-  const send = async (method: string, path: string, body?: unknown): Promise<Response> => {
+  const send = async (method: string, path: string, body?: unknown): Promise<string | undefined> => {
     const failed = (why: string, cause?: unknown) =>
       ManagementFailed(`${protocol}//${host}`, `${method} ${path}`, why, { cause });
     let response: Response;
+    let text: string;
     // If a proxy closes the connection, fetch() may wait only for its timeout, which does not keep the process alive.
     const allowExit = keepAlive();
     try {
@@ -42,19 +43,22 @@ export function openManagement(url: string, timeoutMs = TIMEOUT_MS): Management 
         signal: AbortSignal.timeout(timeoutMs),
         ...content,
       });
+      // The timeout and a broken connection can also interrupt the body.
+      text = await response.text();
     } catch (error) {
       const cause = (error as Error).cause;
       throw failed(cause instanceof Error ? cause.message : (error as Error).message, error);
     } finally {
       allowExit();
     }
-    if (response.ok || (response.status === 404 && method !== 'PUT')) return response;
-    throw failed(`it responded with status ${response.status} ${(await response.text()).slice(0, 200)}`);
+    if (response.ok) return text;
+    if (response.status === 404 && method !== 'PUT') return undefined;
+    throw failed(`it responded with status ${response.status} ${text.slice(0, 200)}`);
   };
   return {
     async get(path) {
-      const response = await send('GET', path);
-      return response.status === 404 ? undefined : response.json();
+      const text = await send('GET', path);
+      return text === undefined ? undefined : JSON.parse(text);
     },
     async put(path, body) {
       await send('PUT', path, body);
