@@ -424,9 +424,10 @@ export class TaskRunner {
   abandon(id: string, why: Error): void {
     const { tasks, verifier } = this.#deps;
     const running = tasks.running(id);
-    if (running !== undefined) return running.attempt!.abandon(why);
-    verifier.doubt(id);
-    tasks.unverify(id);
+    if (running === undefined) {
+      verifier.doubt(id);
+      tasks.unverify(id);
+    } else running.attempt!.abandon(why);
   }
 
   /** Ends the attempts that Redis does not know. If it has lost their tasks too, they are stored again. */

@@ -271,7 +271,8 @@ const channels = (keys: Keys): string[] => [...new Set(CHANNELS.map((name) => `&
 
 function patternsOf(keys: Keys): Map<KeyName, string> {
   const names = (Object.keys(keys) as (KeyName | 'prefix')[]).filter(
-    (name): name is KeyName => name !== 'prefix' && name !== 'assignedChannel' && !CHANNELS.includes(name) && !NOT_FOR_AGENTS.includes(name),
+    (name): name is KeyName =>
+      name !== 'prefix' && name !== 'assignedChannel' && !CHANNELS.includes(name) && !NOT_FOR_AGENTS.includes(name),
   );
   return new Map(names.map((name) => [name, patternOf(keys, name)]));
 }
