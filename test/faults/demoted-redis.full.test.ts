@@ -54,7 +54,7 @@ it('tasks run once while their agents still listen on the former primary', async
   proxy.retarget(next.url.href);
   await follow(former, next);
   // The first write of each connection would have the same effect.
-  await former.redis.client('KILL', 'TYPE', 'normal');
+  await former.redis.call('CLIENT', 'KILL', 'TYPE', 'normal');
 
   const client = await w.connect('later');
   const tasks = await Promise.all(Array.from({ length: 6 }, () => client.submit('work')));
