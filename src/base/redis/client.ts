@@ -97,6 +97,8 @@ export async function openRedis(options: RedisOptions): Promise<Redis> {
     disableClientInfo: true,
     // ioredis waits this long even if the socket is closed already, and keeps the process alive meanwhile.
     disconnectTimeout: 250,
+    // A Redis that has just begun to load its data overestimates the time, and ioredis would wait up to 10 s for it.
+    maxLoadingRetryTime: 250,
     retryStrategy: pause,
     reconnectOnError: isPrimaryElsewhere(),
   } satisfies CommonRedisOptions;

@@ -181,3 +181,20 @@ describe('at startup', () => {
     await redis.call('ACL', 'DELUSER', user);
   });
 });
+
+it('connects as soon as Redis has loaded its data, although Redis has estimated a minute', async () => {
+  let isLoading = true;
+  const reportLoading = (fields: string): string => {
+    isLoading = false;
+    return 'loading:1\r\nloading_eta_seconds:60\r\n'.padEnd(fields.length, '#');
+  };
+  const loading = await TcpProxy.start(sharedRedisUrl(), undefined, (reply) =>
+    isLoading ? Buffer.from(reply.toString('latin1').replace(/loading:0.{40}/s, reportLoading), 'latin1') : reply,
+  );
+  try {
+    (await openRedis({ url: loading.url, name: 'test', openTimeoutMs: 8000 })).disconnect();
+    expect(isLoading).toBe(false);
+  } finally {
+    await loading.stop();
+  }
+});
