@@ -72,7 +72,10 @@ export class Assignments {
     const { emitter, prefix } = this.#deps;
     const { id, capability, assigned, delivery } = task;
     this.keep(task);
-    if (delivery === 'unheard') return inBackground(emitter, 'decline', this.#decline(task));
+    if (delivery === 'unheard') {
+      inBackground(emitter, 'decline', this.#decline(task));
+      return;
+    }
     emitter.emit('task.dispatched', {
       task: id,
       capability,
