@@ -16,7 +16,8 @@ const earlier = sourcesOf('566a41e1');
 (earlier === undefined ? it.skip : it)(
   'deploys after one approval, and repeats no step',
   async () => {
-    const w = await world({ settings: { WORKSPACE_DIR: await aDirectory() } });
+    // The earlier release expects an assigned task from RabbitMQ.
+    const w = await world({ settings: { MUSTER_ASSIGN: 'off', WORKSPACE_DIR: await aDirectory() } });
     const joins = (id: string) => w.join(id, referenceAgents.get(id)!.definition.offers);
     const file = (name: string) => join(earlier!, name);
     const program = [

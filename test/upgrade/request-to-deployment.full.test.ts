@@ -16,7 +16,9 @@ const earlier = sourcesOf('86961799');
 (earlier === undefined ? it.skip : it)(
   'deploys the first as it was asked, and merges it into the second',
   async () => {
-    const w = await world({ settings: { MUSTER_ISOLATION: 'none', WORKSPACE_DIR: await aDirectory() } });
+    // The earlier release expects an assigned task from RabbitMQ.
+    const settings = { MUSTER_ASSIGN: 'off', MUSTER_ISOLATION: 'none', WORKSPACE_DIR: await aDirectory() };
+    const w = await world({ settings });
     const joins = (id: string) => w.join(id, referenceAgents.get(id)!.definition.offers);
     const file = (name: string) => join(earlier!, name);
     const old = spawn(

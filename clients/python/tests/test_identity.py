@@ -219,8 +219,13 @@ def test_a_handler_that_skips_a_customer_gives_no_record_to_the_next(muster_worl
             raise ConnectionError
         await context.sleep(name, 60)
 
-    muster_world.start(agent)
-    assert "MusterDurability(key=" in held(muster_world, muster_world.client.submit("refunds"))
+    task = muster_world.client.submit("refunds")
+    if ending == "sleeps":
+        # A waiting handler starts again only if its agent stops.
+        with agent:
+            muster_world.until(lambda: muster_world.client.task(task)["status"] == "suspended")
+    with agent:
+        assert "MusterDurability(key=" in held(muster_world, task)
     assert list(answers) == ["ann"]
 
 
