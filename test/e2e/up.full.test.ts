@@ -162,7 +162,7 @@ describe('muster up', () => {
     }
   }, 240_000);
 
-  it('says which processes a slow start waits for', async () => {
+  it('says which processes a slow start waits for, and stops on Ctrl-C', async () => {
     const silent = createServer((socket) => socket.resume().on('error', () => socket.destroy()));
     await once(silent.listen(0, '127.0.0.1'), 'listening');
     const address = `127.0.0.1:${(silent.address() as AddressInfo).port}`;
@@ -176,6 +176,7 @@ describe('muster up', () => {
       await program.ended;
       silent.close();
     }
+    expect(await program.ended).toBe(130);
   }, 120_000);
 
   it('explains an incomplete server configuration', async () => {

@@ -47,6 +47,8 @@ export interface FleetOptions {
   readonly drainMs: number;
   /** Receives startup progress, and reports of crashes and restarts. */
   readonly log: (line: string) => void;
+  /** Ends the wait for the processes, but not for the servers. The start then stops everything, and rejects with its reason. */
+  readonly signal?: AbortSignal;
 }
 
 export interface Fleet {
@@ -111,7 +113,7 @@ async function startProcesses(
   addresses: Addresses,
   services: Services | undefined,
 ): Promise<Fleet> {
-  const { processesDirectory, keepData, agents, log } = options;
+  const { processesDirectory, keepData, agents, log, signal } = options;
   const workspaces = join(processesDirectory, 'workspaces');
   if (keepData) {
     await endLeftovers(processesDirectory, log);
@@ -159,7 +161,7 @@ async function startProcesses(
       const env = { ...common, NODE_ENV: 'development', MUSTER_API_HOST: LOOPBACK, MUSTER_API_PORT: `${apiPort}` };
       api = new FleetProcess(guard, 'api', ['api.js'], env, log);
       try {
-        await api.start();
+        await api.start(signal);
         processes.push(api);
         return;
       } catch (error) {
@@ -170,7 +172,7 @@ async function startProcesses(
   };
   const what = `Manager${withApi ? ', HTTP API' : ''}${agents.length === 0 ? '' : ` and ${agents.length} agents`}: starting`;
   try {
-    const starting = Promise.all([...processes.map((one) => one.start()), withApi && startApi()]);
+    const starting = Promise.all([...processes.map((one) => one.start(signal)), withApi && startApi()]);
     await logProgress(what, log, starting, () => waitingFor([...processes, ...(api === undefined ? [] : [api])]));
   } catch (error) {
     for (const one of processes) one.disableRestarts();
@@ -248,17 +250,18 @@ class FleetProcess {
     this.#launch = () => guard.launch({ name, command: process.execPath, args: commandLine, env, polite: true });
   }
 
-  async start(): Promise<void> {
+  async start(signal: AbortSignal | undefined): Promise<void> {
     const running = this.#launch();
     this.#running = running;
-    await this.#untilReady(running);
+    await this.#untilReady(running, signal);
     this.isReady = true;
     this.#restartAfterCrashes(running).catch((error: Error) => this.#log(error.message));
   }
 
-  async #untilReady(running: Running): Promise<void> {
+  async #untilReady(running: Running, signal?: AbortSignal): Promise<void> {
     const deadline = performance.now() + READY_MS;
     while (!readLog(running).includes(READY)) {
+      signal?.throwIfAborted();
       const late = performance.now() > deadline;
       if (running.hasExited || late) throw notStarted(this.name, late, this.lastLogLines());
       await delay(POLL_MS);

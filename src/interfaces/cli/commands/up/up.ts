@@ -47,12 +47,16 @@ async function runFleet(
     agents: withAgents ? sampleAgentIds() : [],
     drainMs: DRAIN_MS,
     log: (line) => output.note(line),
+    signal: interruption.signal,
   });
   const fleet = await Promise.race([starting, untilInterrupted(interruption)]);
   if (fleet === undefined) {
     // Interrupting RabbitMQ during startup would force it to repair its data on the next start.
     output.note('Stopping as soon as the servers have started. Press Ctrl-C again to kill them immediately.');
-    await (await starting).stop();
+    const started = await starting.catch((error) => {
+      if (error !== interruption.signal.reason) throw error;
+    });
+    await started?.stop();
     return interruption.exitCode;
   }
   const settings = {
