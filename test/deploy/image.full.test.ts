@@ -137,7 +137,7 @@ it('includes every package that the program loads as a production dependency', (
     )
     .flatMap((file) => {
       const code = read(file).replace(/(^|\s)\/\/.*$/gm, '');
-      const words = /(?:^import (?!type)[^;]*?from|^import|\bimport\(|\brequire\()\s*'([^'.][^']*)'/gm;
+      const words = /(?:^import (?!type)[^;]*?from|^import|(?<!typeof )\bimport\(|\brequire\()\s*'([^'.][^']*)'/gm;
       return [...code.matchAll(words)].map((match) => match[1]!);
     })
     .map((name) =>

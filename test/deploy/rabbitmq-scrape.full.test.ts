@@ -30,14 +30,12 @@ it('exist under the queried names', async () => {
   expect(asked.length).toBeGreaterThan(8);
   const namesIn = (text: string) => new Set([...text.matchAll(/^([a-z_]+)[ {]/gm)].map((match) => match[1]!));
   const missing = (text: string) => asked.filter((name) => !namesIn(text).has(name));
+  const depth = new RegExp(`^rabbitmq_detailed_queue_messages_ready\\{.*queue="${RegExp.escape(queue)}"\\} 1$`, 'm');
   const text = await eventually(
     async () => (await Promise.all(broker.urls.map(async (url) => (await fetch(url)).text()))).join('\n'),
     // Queue statistics are collected every few seconds, and not all at the same time.
-    (seen) => seen.includes(`queue="${queue}"`) && missing(seen).length === 0,
+    (seen) => depth.test(seen) && missing(seen).length === 0,
     { withinMs: 60_000, everyMs: 200 },
-  );
-  expect(text).toMatch(
-    new RegExp(`^rabbitmq_detailed_queue_messages_ready\\{.*queue="${queue.replaceAll('.', '\\.')}"\\} 1$`, 'm'),
   );
   expect(namesIn(text).has('rabbitmq_queue_messages_reday')).toBe(false);
   await connection.close();

@@ -3,7 +3,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { eventually } from '../support/eventually.js';
 
-export const INSTALL = 'npm install --prefer-offline --no-audit --no-fund';
+/** The templates name ranges of versions. With --prefer-offline, a new package may require one that the cache does not list. */
+export const INSTALL = 'npm install --no-audit --no-fund';
 const { AMQP_URL: _, REDIS_URL: __, NODE_ENV: ___, ...inherited } = process.env;
 const ENVIRONMENT = { ...inherited, ANTHROPIC_API_KEY: '', NEXT_TELEMETRY_DISABLED: '1', NO_COLOR: '1', PORT: '0' };
 

@@ -164,6 +164,7 @@ export class Foreign {
       await channel.deleteExchange(baseTopology(prefix).taps![0]!.name);
       await channel.unbindQueue(unroutedQueue(prefix), exchangeName(prefix, 'unrouted'), '');
       await channel.unbindQueue(submitQueue(prefix), exchangeName(prefix, 'submit'), '#');
+      await channel.unbindExchange(exchangeName(prefix, 'ingest'), exchangeName(prefix, 'submit'), '#');
     });
   }
 
