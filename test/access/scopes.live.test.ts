@@ -241,11 +241,14 @@ describe("another tenant's work", () => {
     const paths = [
       ...ofTask.map((part) => `tasks/${done}${part}`),
       ...['tasks', 'runs', 'executions', 'approvals', 'approvals/inbox', 'approvals/decisions', 'dead-letters'],
-      ...[`dead-letters/${dead}`, `workflows/${decided}/steps`, `tasks/${decided}/tree`, 'costs?by=label:note'],
+      ...[`dead-letters/${dead}`, `tasks/${decided}/tree`, 'costs?by=label:note'],
     ];
     const hidden: string[] = [];
     for (const path of paths) if (!(await ask('acme', `GET /api/v1/${path}`)).text.includes(MARKER)) hidden.push(path);
     expect(hidden).toEqual([]);
+    // A tenant sees its steps without their results.
+    const { text } = await ask('acme', `GET /api/v1/workflows/${decided}/steps`);
+    expect([text.includes('"note"'), text.includes(MARKER)]).toEqual([true, false]);
   });
 
   it('cannot be told from work that does not exist', async () => {
