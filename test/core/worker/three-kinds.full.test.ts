@@ -166,7 +166,7 @@ describe.each(KINDS)('an agent %s', (kind) => {
     const other = await submit();
     const first = await next();
     expect(first.id).toBe(other.id);
-    expect(await stored('big-1')).toMatchObject({ status: 'blocked', attempt: 0 });
+    expect(await fleet.until(stored('big-1'))).toMatchObject({ status: 'blocked', attempt: 0 });
     await fleet.until(fleet.client.approve('big-1'));
     const work = await next();
     expect(work.id).toBe('big-1');
@@ -257,6 +257,8 @@ describe.each(KINDS)('an agent %s', (kind) => {
     await publish(2);
     const other = await submit();
     expect((await next()).id).toBe(other.id);
+    // An assigned task may overtake the messages.
+    await fleet.advance(1000);
     expect(await outcome('order-1')).toMatchObject({ status: 'completed', output: 'done', attempt: 1 });
     expect(fleet.seen('message.malformed')).toMatchObject([{ problem: expect.stringContaining("'order-1'") }]);
   });

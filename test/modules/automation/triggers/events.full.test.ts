@@ -42,7 +42,7 @@ it('sets, tests and shows a webhook with the commands', async () => {
   expect((await run('test', 'pr', file, '--type', 'push')).out).toContain('pr would ignore it: its type is "push"');
   rmSync(folder, { recursive: true });
   const http = await serving(w.client);
-  const { task } = (await post(http.api.url, 'pr', await fromGitHub({ action: 'opened' }))).body;
+  const { task } = (await post(http.api.url, 'pr', await fromGitHub({ action: 'opened', number: 7 }))).body;
   await post(http.api.url, 'pr', await fromGitHub({}, { secret: 'wrong' }));
   await http.stop();
   const { out } = await run('show', 'pr');
