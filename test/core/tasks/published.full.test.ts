@@ -80,6 +80,7 @@ const ROWS: Record<string, Row> = {
   deadline_at: { tasks: (at) => [[{ deadlineAt: at(3) }, { deadline_at: iso(at(3)) }]], starts: [] },
   delay_ms: { tasks: () => [[{ delayMs: 60_000 }, { delay_ms: 60_000 }]], starts: anyStarts(1) },
   deadline_ms: { tasks: () => [[{ deadlineMs: 3000 }, { deadline_ms: 3000 }]], starts: [] },
+  expiration_ms: { tasks: () => [[{ expirationMs: 3000 }, { expiration_ms: 3000 }]], starts: [] },
   budget: {
     tasks: () => [
       [
@@ -190,6 +191,7 @@ it('the table covers every field that a publisher may set', () => {
   const setByMuster = [
     ...['parameters_blob', 'schedule', 'workflow_type', 'submitted_by', 'event_source', 'results_of', 'traceparent'],
     ...['parent', 'root', 'hops', 'ancestors', 'detached_ancestor', 'budgeted', 'untrusted', 'fork_of', 'defaults'],
+    ...['added_labels', 'replaceable'],
     'edited_in',
     'source_id',
     'trace_extras',

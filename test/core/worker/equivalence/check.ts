@@ -89,9 +89,9 @@ export function* compareEffects(
   for (const { name, total } of recording.work)
     if (expected.effects.get(name)?.total !== total)
       yield { rule: 'effect', text: `${name} ran with ${total}, which it does not in the plain program` };
-  for (const [name, { calls }] of expected.effects) {
+  for (const [name, { calls, isLate }] of expected.effects) {
     const runs = recording.work.filter((run) => run.name === name);
-    if (runs.length === 0 && !isCancelled) yield { rule: 'effect', text: `${name} never ran` };
+    if (runs.length === 0 && !isCancelled && !isLate) yield { rule: 'effect', text: `${name} never ran` };
     const transient = name.startsWith('flaky') ? 1 : 0;
     const repeated = runs.slice(transient, -1);
     // The workflow may be suspended between two calls of a step.

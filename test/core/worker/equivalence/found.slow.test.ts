@@ -23,6 +23,13 @@ it('lets a step win a race while another waits for its retry', async () => {
   expect((await check({ program: { runsAs: 'workflow', body }, faults: [] })).violations).toEqual([]);
 });
 
+it('finishes the branch of a race that looks like work that was not awaited', async () => {
+  const [first, second] = ['pack', 'ship'].map((name) => ({ kind: 'task', name, ms: 10 }) as const);
+  const program = { runsAs: 'workflow', body: [{ kind: 'race', blocks: [[], [first!, second!]] }] } as const;
+  const { simulated, violations } = await check({ program, faults: [] });
+  expect([violations, simulated.recording.work.map(({ name }) => name)]).toEqual([[], ['pack', 'ship']]);
+});
+
 it('submits a task that the code does not await if its agent crashes after registering it', async () => {
   const operation = { kind: 'task', name: 'notify', ms: 10 } as const;
   const body = [{ kind: 'later', operation, blocks: [[{ kind: 'throw' }]] }] as const;

@@ -31,6 +31,11 @@ export interface Effect {
   readonly succeeds: boolean;
   /** The operations that had completed when it began. */
   readonly after: readonly string[];
+  /**
+   * A branch that had lost a race began it after the program had returned, as JavaScript lets it. Muster ends such a
+   * branch if it can tell it from work that was not awaited, so the effect is optional.
+   */
+  readonly isLate: boolean;
 }
 
 export interface Expected {
@@ -92,14 +97,17 @@ class Interpreter {
       result.catch(() => undefined);
       return result;
     };
-    execute(this.#program, perform, (name, text) => expected.seen.push(`${name} ${text}`)).then(
+    const see = (name: string, text: string): void => {
+      if (expected.outcome === undefined) expected.seen.push(`${name} ${text}`);
+    };
+    execute(this.#program, perform, see).then(
       (total) => Object.assign(expected, { outcome: `returns ${total}`, endedAt: this.#now }),
       (error) => Object.assign(expected, { outcome: `throws ${error.message}`, endedAt: this.#now }),
     );
     for (;;) {
       await new Promise(setImmediate);
       const next = this.#next();
-      if (expected.outcome !== undefined || next === undefined) return expected;
+      if (expected.outcome?.startsWith('throws') || next === undefined) return expected;
       this.#now = next.at;
       this.#reaction = { hasWork: false };
       this.#pending.delete(next.pending);
@@ -183,7 +191,8 @@ class Interpreter {
     this.#reaction.hasWork = true;
     const succeeds = failures < attempts;
     const calls = Math.min(failures + 1, attempts);
-    this.#expected.effects.set(name, { work, total, at: this.#now, calls, succeeds, after: [...this.#completed] });
+    const [after, isLate] = [[...this.#completed], this.#expected.outcome !== undefined];
+    this.#expected.effects.set(name, { work, total, at: this.#now, calls, succeeds, after, isLate });
     const at = Math.max(this.#now, this.#timing.workEnded(name, work, this.#now) ?? NEVER);
     const result = (): unknown => {
       if (succeeds) return resultOf(name, total);

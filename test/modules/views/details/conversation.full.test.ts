@@ -89,8 +89,9 @@ it('shows the steps of a plain handler under their own names', async () => {
   await eventually(() => client.approve(id, { note: 'fine' }), Boolean);
   await client.result(id);
   const stores = storeReader(client.instance);
-  const { entries } = (await stores.workflows.find(id))!;
-  const details = await readStepDetails(stores, id, entries);
+  const history = await stores.workflows.log(id, 0, 10);
+  const { number } = history.find(({ text }) => JSON.parse(text).kind === 'approval')!;
+  const details = await readStepDetails(stores, id, number);
   await ann.stop();
   await client.close();
   expect(details).toMatchObject({ step: { name: 'refund', question: 'Refund?', decision: { comment: 'fine' } } });
