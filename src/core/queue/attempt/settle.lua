@@ -110,7 +110,7 @@ local function settle(settlement, changes)
 end
 
 local may_assign, settled = ARGV[4] == '1', {}
-collected_ends = { held = {}, retention = {} }
+collected_ends, placed.will_assign = { held = {}, retention = {} }, may_assign
 write_after(function()
   for i = 5, #ARGV, 7 do
     local changes = { ready = {}, ended = {}, parents = {}, more = 0, outcome = nil, holder = nil }
@@ -119,7 +119,7 @@ write_after(function()
   end
 end, write_collected_ends)
 -- Only now, after every settlement has freed its slot.
-if may_assign and #released > 0 then lazy.assign_all(released) end
+if may_assign and (released[1] or placed.tasks[1]) then lazy.assign_all(released) end
 local has_lists, is_served, answers = redis.call('EXISTS', KEY.routes) == 1, {}, {}
 for n, changes in ipairs(settled) do
   local holder = changes.holder

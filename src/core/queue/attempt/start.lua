@@ -125,7 +125,9 @@ local function try_start(id, task, instance, batch, unsaved, preferred)
     -- First, so that nothing has changed if the caller's Redis user may not write this set.
     redis.call('SADD', KEY.held(instance), id)
   end
-  if task.state == 'ready' then
+  if placed.unindexed[id] then
+    placed.unindexed[id] = nil
+  elseif task.state == 'ready' then
     local index = KEY.ready(task.priority)
     if batch then
       collect(batch.not_ready, index, id)

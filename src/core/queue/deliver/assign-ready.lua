@@ -23,7 +23,7 @@ end
 -- `ready`: results of describe(). One with the field `preferred` goes to that instance if possible.
 -- `caller`: the instance that gets the reply, and so needs no message | nil. The field `caller` overrides it.
 local function assign_all(ready, caller)
-  if placed.is_mixed then return end
+  if placed.is_mixed then return lazy.index_placed() end
   local batch = { held = {}, not_ready = {}, sent = {} }
   write_after(function()
     for _, described in ipairs(ready) do
@@ -37,4 +37,5 @@ local function assign_all(ready, caller)
       mark_sent(described, unheard[instance])
     end
   end)
+  lazy.index_placed()
 end

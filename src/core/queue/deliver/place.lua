@@ -104,8 +104,11 @@ local function place_ready(id, task, ready, message)
   end
   task.state = 'ready'
   redis.call('HSET', KEY.task(id), TASK.state, 'ready', TASK.ready_at, task.ready_at)
-  policies.changed(id, task)
-  redis.call('ZADD', KEY.ready(task.priority), check_at or digits(now + DISPATCH_MS), id)
+  if placed.will_assign and state == 'blocked' and not check_at then
+    placed.unindexed[id] = true
+  else
+    lazy.index_ready(id, task, check_at)
+  end
   ready[#ready + 1] = describe(id, task)
   table.insert(placed.tasks, ready[#ready])
   placed.is_mixed = placed.is_mixed or task.priority ~= placed.tasks[1].record.priority

@@ -147,8 +147,10 @@ local function assign(id, task, collected, may_buffer, preferred)
   if collected and agent.is_writable then
     collect(collected, held, id)
   else
+    local channel = KEY.assignedChannel(agent.instance)
     agent.is_writable = redis.acl_check_cmd('SADD', held, id)
-      and redis.acl_check_cmd('PUBLISH', KEY.assignedChannel(agent.instance), '')
+      and redis.acl_check_cmd('PUBLISH', channel, '')
+      and redis.acl_check_cmd('PUBSUB', 'NUMSUB', channel)
     if agent.is_writable then redis.call('SADD', held, id) end
   end
   if not agent.is_writable then

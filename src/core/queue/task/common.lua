@@ -114,7 +114,9 @@ local function notify(instance, json)
 end
 
 -- The described tasks that this call has made ready (deliver/place.lua), and whether they have several classes.
-local placed = { tasks = {}, is_mixed = false }
+-- A script that ends with assign_all sets `will_assign`. The dependents that it releases are then `unindexed`, by id, so
+-- that one which starts in the same call never enters the indexes of waiting tasks.
+local placed = { tasks = {}, is_mixed = false, will_assign = false, unindexed = {} }
 
 local function flush_notices()
   if placed.is_mixed or is_loaded('lists') then lazy.lists.announce() end
@@ -161,6 +163,26 @@ end
 -- script.
 -- @hook flush()
 
+-- The stored state of a task that is not running has changed, or a field that decides what it waits for.
+-- `task`: its record, if the caller has kept that current. `unsaved`: for a task that is being submitted, the fields and
+-- values that the caller stores afterwards, to which a policy may append.
+-- @hook changed(id, task, unsaved)
+
+local function index_ready(id, task, check_at)
+  placed.unindexed[id] = nil
+  policies.changed(id, task)
+  redis.call('ZADD', KEY.ready(task.priority), check_at or digits(now + DISPATCH_MS), id)
+end
+
+local function index_placed()
+  placed.will_assign = false
+  for _, described in ipairs(placed.tasks) do
+    local id = described.id
+    local is_waiting = placed.unindexed[id] and redis.call('HGET', KEY.task(id), TASK.state) == 'ready'
+    if is_waiting then index_ready(id, described.record) end
+  end
+end
+
 local is_buffering = false
 
 -- Calls `act`, then `write` to flush the buffered changes. `write` runs even if `act` fails, because Redis does not
@@ -172,15 +194,11 @@ local function write_after(act, write)
   policies.flush()
   write()
   if is_done then return end
+  lazy.index_placed()
   flush_notices()
   -- pcall() returns a Redis error as a string ('OOM ...'). Rethrowing it as a table preserves its code.
   error(string.match(problem, '^%u+ ') and { err = problem } or problem, 0)
 end
-
--- The stored state of a task that is not running has changed, or a field that decides what it waits for.
--- `task`: its record, if the caller has kept that current. `unsaved`: for a task that is being submitted, the fields and
--- values that the caller stores afterwards, to which a policy may append.
--- @hook changed(id, task, unsaved)
 
 -- A new task has its id and its fields.
 -- @hook accepted(id, task)
