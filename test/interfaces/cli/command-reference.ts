@@ -1,14 +1,37 @@
 // Generates the command reference and exit code table in docs/reference/cli.md. test/interfaces/cli/reference.test.ts checks that
 // they are current.
-import type { Command } from 'commander';
+import type { Command, Option } from 'commander';
 import { errorTable } from '../../../src/app/catalog.js';
 import { EXITS, exitNameOf } from '../../../src/interfaces/cli/program/exits.js';
 
+/** An option that this many commands describe in the same words is listed once. */
+const MIN_SHARED = 3;
+const TABLE_HEAD = ['', '| Argument | Description |', '|---|---|'];
+
 export function commandReference(program: Command): string {
-  return leaves(program)
-    .map(({ path, command }) => section(path, command))
-    .join('\n');
+  const all = leaves(program);
+  const shared = sharedRows(all.flatMap(({ command }) => optionsOf(command)));
+  const sections = all.map(({ path, command }) => section(path, command, shared));
+  return [...sections, '## Common options', ...TABLE_HEAD, ...shared, ''].join('\n');
 }
+
+/** For each name, in alphabetical order, the row that the most commands have. */
+function sharedRows(options: readonly Option[]): Set<string> {
+  const byName = [...Map.groupBy(options, (option) => option.long!)].sort(([a], [b]) => a.localeCompare(b, 'en'));
+  const rows = byName.flatMap(([, named]) => {
+    const [most] = [...Map.groupBy(named, optionRow).values()].sort((a, b) => b.length - a.length);
+    return most!.length >= MIN_SHARED ? [optionRow(most![0]!)] : [];
+  });
+  return new Set(rows);
+}
+
+const optionsOf = (command: Command): Option[] =>
+  command
+    .createHelp()
+    .visibleOptions(command)
+    .filter(({ long }) => long !== '--help' && long !== '--json');
+
+const optionRow = ({ flags, description }: Option): string => row(flags, description);
 
 export function exitReference(): string {
   const rows = Object.entries(EXITS).map(([name, { code, meaning }]) => {
@@ -32,21 +55,23 @@ function leaves(command: Command, path = 'muster'): Leaf[] {
   });
 }
 
-function section(path: string, command: Command): string {
+function section(path: string, command: Command, shared: ReadonlySet<string>): string {
   const args = command.registeredArguments.map((argument) => ({
     name: argument.required ? `<${argument.name()}>` : `[${argument.name()}]`,
     description: argument.description,
   }));
-  const options = command.createHelp().visibleOptions(command);
+  const { own = [], common = [] } = Object.groupBy(optionsOf(command), (option) =>
+    shared.has(optionRow(option)) ? 'common' : 'own',
+  );
   const rows = [
     ...args.filter(({ description }) => description !== '').map(({ name, description }) => row(name, description)),
-    ...options
-      .filter((option) => option.long !== '--help' && option.long !== '--json')
-      .map((option) => row(option.flags, option.description)),
+    ...own.map(optionRow),
   ];
   const usage = [path, ...args.map(({ name }) => name)].join(' ');
-  const table = rows.length === 0 ? [] : ['', '| Argument | Description |', '|---|---|', ...rows];
-  return [`### \`${usage}\``, '', `${sentence(command.description())}`, ...table, ''].join('\n');
+  const table = rows.length === 0 ? [] : [...TABLE_HEAD, ...rows];
+  const names = common.map(({ long }) => `\`${long}\``).join(', ');
+  const others = names === '' ? [] : ['', `[Common options](#common-options): ${names}.`];
+  return [`### \`${usage}\``, '', sentence(command.description()), ...table, ...others, ''].join('\n');
 }
 
 function row(name: string, description: string): string {
