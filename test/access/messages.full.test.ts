@@ -16,7 +16,7 @@ beforeAll(async () => {
 });
 afterAll(() => w.close());
 
-it('refuses the end of a task from a publisher without Redis, and accepts its own topics', async () => {
+it('refuses the events of Muster from a publisher without Redis, and accepts its own topics', async () => {
   await w.logins.apply({ users: [{ name: 'hooks', role: 'publisher', redis: false }] });
   const connection = await strangerAt(w.logins.as('hooks').AMQP_URL!);
   async function publish(topic: string): Promise<void> {
@@ -24,7 +24,7 @@ it('refuses the end of a task from a publisher without Redis, and accepts its ow
     channel.publish(`${w.admin.prefix}.event`, `event.${topic}`, Buffer.from('{}'));
     await channel.waitForConfirms();
   }
-  const ends = await Promise.allSettled(['task.completed', 'task.reviewed', 'order.paid'].map(publish));
+  const ends = await Promise.allSettled(['agent.joined', 'task.reviewed', 'order.paid'].map(publish));
   await connection.close();
   expect(ends.map(({ status }) => status)).toEqual(['rejected', 'fulfilled', 'fulfilled']);
 });

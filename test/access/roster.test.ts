@@ -1,10 +1,12 @@
 // A roster is rejected if its names would let one participant read another's messages.
 import * as fc from 'fast-check';
 import { dump } from 'js-yaml';
+import { EVENT_NAMES } from '../../src/app/catalog.js';
 import { keptBroadcastsQueue } from '../../src/base/bus/names.js';
 import { ladderEntrance } from '../../src/base/bus/topology.js';
 import { readYaml } from '../../src/base/json/yaml.js';
 import { brokerUsers } from '../../src/modules/tenancy/server-users/broker-users.js';
+import { fitPatterns } from '../../src/modules/tenancy/server-users/pattern-limit.js';
 import { postgresUsers } from '../../src/modules/tenancy/server-users/postgres-users.js';
 import { connectionNames, readRoster } from '../../src/modules/tenancy/server-users/roster.js';
 
@@ -151,16 +153,25 @@ describe('a publisher without Redis', () => {
   const { write } = user!.topics.find(({ exchange }) => exchange === 'm.event')!;
   const allowed = (topics: string[]) => topics.filter((topic) => new RegExp(write).test(`event.${topic}`));
 
-  it("cannot publish Muster's events about work", () => {
-    expect(allowed(['task.completed', 'workflow.step.completed', 'approval.requested', 'cost.recorded'])).toEqual([]);
+  it("cannot publish any of Muster's events", () => {
+    expect(allowed([...EVENT_NAMES])).toEqual([]);
   });
 
   it('can publish its own topics, also beside those', () => {
-    const topics = ['order.paid', 'task.assigned_to_me', 'task.completed.v2', 'shop.task.completed', 'run'];
+    const topics = [
+      'order.paid',
+      'task.assigned_to_me',
+      'task.completed.v2',
+      'shop.task.completed',
+      'agent.hired',
+      'run',
+    ];
     expect(allowed(topics)).toEqual(topics);
   });
 
-  it('has a permission that every version of RabbitMQ accepts', () => {
-    expect(write.length).toBeLessThanOrEqual(1024);
+  it.each([1024, 4096])('gets a permission that a RabbitMQ with a limit of %i bytes accepts', (limit) => {
+    const fitted = fitPatterns([user!], limit)[0]!.topics.find(({ exchange }) => exchange === 'm.event')!.write;
+    expect(fitted.length).toBeLessThanOrEqual(limit);
+    expect(['event.task.completed', 'event.agent.hired'].map((key) => RegExp(fitted).test(key))).toEqual([false, true]);
   });
 });

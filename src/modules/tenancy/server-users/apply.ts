@@ -7,7 +7,7 @@ import type { Change } from './change.js';
 import { exchangeDefinitions, isRabbitHash, loginOf, type Passwords, type RabbitHash } from './definitions.js';
 import { findLostRights, type LostRights } from './lost-rights.js';
 import type { Management } from './management.js';
-import { checkPatterns } from './pattern-limit.js';
+import { checkPatterns, fitPatterns, readPatternLimit } from './pattern-limit.js';
 
 type KnownUser = { readonly name: string } & RabbitHash;
 type Rights = { readonly user: string; readonly configure: string; readonly write: string; readonly read: string };
@@ -40,10 +40,12 @@ export interface Plan extends LostRights {
 /** Computes the changes that the broker needs. Rejects with INVALID_INPUT if a pattern is too long for it. */
 export async function planAccess(
   management: Management,
-  users: readonly BrokerUser[],
+  wanted: readonly BrokerUser[],
   passwords: Passwords,
   { vhost, prefix, prune, keepsPools, rotate }: ApplyOptions,
 ): Promise<Plan> {
+  const patternLimit = await readPatternLimit(management, wanted);
+  const users = fitPatterns(wanted, patternLimit);
   const at = encodeURIComponent(vhost);
   const [known, rights, topics, exchanges] = (await Promise.all([
     management.get('/users'),
@@ -72,7 +74,7 @@ export async function planAccess(
     changes.push(...ofRights);
     if (has !== undefined && ofRights.length > 0) changed.push([{ ...user, ...has, topics: hasTopics }, user]);
   }
-  await checkPatterns(management, users, changes);
+  checkPatterns(users, changes, patternLimit);
   const surplus = prune ? [...names.keys()].filter(surplusTest(prefix, users, keepsPools)) : [];
   const lostRights = await findLostRights(management, vhost, changed, surplus);
   const removals = surplus.map(

@@ -44,23 +44,8 @@ const SUFFIX = '-[a-z0-9]{6}';
  * off as a task. readLetter() distrusts the other events that match the binding of a dead-letter queue.
  */
 const EVENT = `^event(?!(\\.${NAME})*\\.task\\.${NAME}\\.p[0-3]$)(\\.${NAME}){1,8}$`;
-/**
- * The first words of those of Muster's own events that report work, money or decisions. A pattern for all of its events
- * would exceed the 1,024 bytes that some versions of RabbitMQ allow (pattern-limit.ts).
- */
-const PROTECTED = [
-  'task',
-  'tree',
-  'run',
-  'workflow',
-  'approval',
-  'letter',
-  'vote',
-  'cost',
-  'budget',
-  'tenant',
-  'server',
-];
+/** Those of Muster's own events that report work, money or decisions. Their names fit a pattern of 1,024 bytes. */
+const ABOUT_WORK = /^(task|tree|run|workflow|approval|letter|vote|cost|budget|tenant|server)\./;
 const PATH = `([01]\\.){${LADDER_LEVELS}}`;
 
 const quoted = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
@@ -71,14 +56,17 @@ const granted = (entries: readonly string[], unless = ''): string =>
 const whole = (...patterns: readonly string[]): string => (patterns.length === 0 ? NOTHING : `^${oneOf(patterns)}$`);
 
 /** Like EVENT, for a login without Redis. It can change no stored state, so it must not announce such a change either. */
-function foreignEvent(): string {
-  const groups = PROTECTED.map((word) => {
-    const endings = EVENT_NAMES.filter((name) => name.startsWith(`${word}.`)).map((name) =>
-      name.slice(word.length + 1),
-    );
-    return `${word}\\.${oneOf(endings.map(quoted))}`;
-  });
+function foreignEvent(barred: readonly string[] = EVENT_NAMES): string {
+  const groups = [...Map.groupBy(barred, (name) => name.split('.')[0]!)].map(
+    ([word, names]) => `${word}\\.${oneOf(names.map((name) => quoted(name.slice(word.length + 1))))}`,
+  );
   return `^(?!event\\.${oneOf(groups)}$)${EVENT.slice(1)}`;
+}
+
+/** For a broker whose patterns are too short to name all of Muster's events (pattern-limit.ts). */
+export function withShortEventPattern(user: BrokerUser): BrokerUser {
+  const [long, short] = [foreignEvent(), foreignEvent(EVENT_NAMES.filter((name) => ABOUT_WORK.test(name)))];
+  return { ...user, topics: user.topics.map((right) => (right.write === long ? { ...right, write: short } : right)) };
 }
 
 export function brokerUsers(prefix: string, roster: Roster): BrokerUser[] {

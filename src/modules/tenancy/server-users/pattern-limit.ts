@@ -5,7 +5,7 @@
 
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { list } from '../../../base/wording.js';
-import type { BrokerUser } from './broker-users.js';
+import { type BrokerUser, withShortEventPattern } from './broker-users.js';
 import type { Change } from './change.js';
 import type { Management } from './management.js';
 
@@ -35,18 +35,20 @@ export function patternWarnings(users: readonly BrokerUser[]): string[] {
   return problem === undefined ? [] : [`Warning: ${problem}.`];
 }
 
-/** Rejects with INVALID_INPUT if this broker would refuse one of the changes for the length of a pattern. */
-export async function checkPatterns(
-  management: Management,
-  users: readonly BrokerUser[],
-  changes: readonly Change[],
-): Promise<void> {
-  const exceeding = (limit: number) =>
-    new Set(changes.filter(({ body = {} }) => longestOf(body) > limit).map(({ user }) => user));
-  if (exceeding(LOW_LIMIT).size === 0) return;
+/** The longest pattern that this broker accepts, in bytes. It is not asked if every broker accepts those of the users. */
+export async function readPatternLimit(management: Management, users: readonly BrokerUser[]): Promise<number> {
+  if (problemOf(users, LOW_LIMIT) === undefined) return LOW_LIMIT;
   const overview = (await management.get('/overview')) as { readonly rabbitmq_version?: string } | undefined;
-  const limit = limitOf(overview?.rabbitmq_version ?? '');
-  const affected = exceeding(limit);
+  return limitOf(overview?.rabbitmq_version ?? '');
+}
+
+/** Shortens the patterns that have a shorter form, if the limit requires it. */
+export const fitPatterns = (users: readonly BrokerUser[], limit: number): readonly BrokerUser[] =>
+  limit > LOW_LIMIT ? users : users.map(withShortEventPattern);
+
+/** Throws INVALID_INPUT if a broker with this limit would refuse one of the changes. */
+export function checkPatterns(users: readonly BrokerUser[], changes: readonly Change[], limit: number): void {
+  const affected = new Set(changes.filter(({ body = {} }) => longestOf(body) > limit).map(({ user }) => user));
   const problem = problemOf(
     users.filter(({ name }) => affected.has(name)),
     limit,
