@@ -17,7 +17,6 @@ import type { ServedRequest } from '../policies/budgets/tasks/requests.js';
 import type { LockOptions } from '../policies/locks/client.js';
 import type { HeldLock } from '../policies/locks/keeper.js';
 import type { Client } from '../ports/client.js';
-import { isGuestMark } from '../ports/exposure/contract.js';
 import { UntrustedRefused } from '../queue/task/errors.js';
 import type { Origin } from '../queue/task/origin.js';
 import { acquiredBy, readBy, strictest, type Untrusted, untrustedFrom } from '../queue/task/untrusted/contract.js';
@@ -159,7 +158,7 @@ export class RequestContext implements Context {
       ...this.#sponsor,
       action: this.#offer.name,
       deadline: this.#deadline,
-      isOfGuest: isGuestMark(this.untrusted),
+      untrusted: this.untrusted,
     };
   }
 

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { agentName, limitKey, name, taskId } from '../../base/names.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
 import { statedScope } from '../../core/access/rules.js';
+import { untrusted } from '../../core/queue/task/untrusted/contract.js';
 import { isInScope } from '../../core/tasks/scope.js';
 import { begin, begun, end, ended } from '../../integrations/ai/remote-contract.js';
 import { beginCall, callingAttempt, callingRequest, endCall } from '../http-agents/model-calls.js';
@@ -27,6 +28,7 @@ const serving = z.strictObject({
     action: name,
     tenant: limitKey.optional().meta({ description: 'From the claim.' }),
     payer: taskId.optional().meta({ description: 'From the claim.' }),
+    untrusted: untrusted.optional().meta({ description: 'From the request.' }),
     deadline: z.int().min(0).max(Date.UTC(9999, 0)).meta({ description: 'When the request times out, in Unix ms.' }),
   }),
 });

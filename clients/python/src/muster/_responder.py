@@ -51,7 +51,8 @@ class RequestAttempt(Attempt):
         self.is_guarded = is_guarded
         self.path = f"{session.path}/requests"
         deadline = round((time.time() + min(request["timeout_seconds"], _MAX_SECONDS)) * 1000)
-        served = present(action=request["action"], tenant=task["tenant"], payer=claimed.get("payer"), deadline=deadline)
+        sponsor = present(tenant=task["tenant"], payer=claimed.get("payer"), untrusted=task["untrusted"])
+        served = {"action": request["action"], "deadline": deadline, **sponsor}
         self.fence = {"request": served, "instance": self.instance}
 
     async def read_untrusted(self, mark: Mark) -> None:

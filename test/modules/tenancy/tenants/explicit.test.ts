@@ -1,5 +1,7 @@
 // Work gets its tenant only from an argument or a bound client, and a tenant does not run without its budget.
 import { type Context, capability, type ListenerContext, type TopicEvent, workflow } from 'muster';
+import type { ServedRequest } from '../../../../src/core/policies/budgets/tasks/requests.js';
+import { callingRequest } from '../../../../src/interfaces/http-agents/model-calls.js';
 import { Guest } from '../../../../src/modules/tenancy/exposure/guest.js';
 import { delay, offer, outcome, result, start, useManualWorld, world } from '../../../core/worker/manual-workflows.js';
 
@@ -144,6 +146,15 @@ describe('a tenant that was never created', () => {
     await world.until(new Guest(client.instance, 'mcp', { principal, traceparent }).submit('order', {}));
     await world.advance(5000);
     expect(tenants).toEqual(['guest:key:a1b2']);
+  });
+
+  it('pays for no request of an HTTP agent under the name of an outside caller, unless it stems from one', async () => {
+    await capped();
+    const request = { action: 'ask', tenant: 'guest:key:a1b2', deadline: world.clock.now() + 1000 };
+    const serve = (served: ServedRequest) => world.until(callingRequest(world.client.instance, 'http:ann', served));
+    await expect(serve(request)).rejects.toThrow(/muster tenant create/);
+    const { spender } = await serve({ ...request, untrusted: { source: 'mcp:key:a1b2' } });
+    expect(spender.tenant).toBe(request.tenant);
   });
 
   it('can be created beside one that differs only in case, if it has work', async () => {

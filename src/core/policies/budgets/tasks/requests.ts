@@ -2,6 +2,8 @@
 import { hash } from 'node:crypto';
 import type { CoreInstance } from '../../../instance.js';
 import type { Sponsor } from '../../../messaging/requests/chain.js';
+import { isGuestMark } from '../../../ports/exposure/contract.js';
+import type { Untrusted } from '../../../queue/task/untrusted/contract.js';
 import { dayOf, type Spender, spenderOf } from '../../costs/rules.js';
 import type { BudgetedAttempt } from './question.js';
 import { requireCreated } from './unknown-tenants.js';
@@ -13,8 +15,8 @@ export interface ServedRequest extends Sponsor {
   readonly action: string;
   /** When its caller stops waiting, in Unix ms. */
   readonly deadline: number;
-  /** false: it does not stem from an outside caller. Unset for an HTTP agent, which states the tenant itself. */
-  readonly isOfGuest?: boolean;
+  /** Its mark, which shows whether it stems from an outside caller. */
+  readonly untrusted?: Untrusted | undefined;
 }
 
 export interface RequestAccount {
@@ -26,9 +28,9 @@ export interface RequestAccount {
 
 /** The task for which the request was sent pays. Other requests share one root per day, tenant and action. */
 export async function accountOfRequest({ ports }: CoreInstance, request: ServedRequest): Promise<RequestAccount> {
-  const { payer, tenant, action, deadline, isOfGuest = true } = request;
+  const { payer, tenant, action, deadline, untrusted } = request;
   const task = payer === undefined ? undefined : await ports.tasks.find(payer);
-  if (tenant !== undefined && task?.tenant !== tenant) await requireCreated(ports, tenant, isOfGuest);
+  if (tenant !== undefined && task?.tenant !== tenant) await requireCreated(ports, tenant, isGuestMark(untrusted));
   const shared = `requests-${hash('sha256', JSON.stringify([dayOf(deadline), tenant, action]), 'hex').slice(0, 24)}`;
   const spender =
     task !== undefined && task.tenant === tenant
