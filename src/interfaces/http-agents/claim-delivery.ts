@@ -133,7 +133,7 @@ export class DeliveryClaimer implements Claimer {
     const { agentId, holder, checkInput } = this.#deps;
     try {
       if (this.#deps.released !== undefined && (await this.#leavesToOtherRelease(task))) return undefined;
-      announceStart(this.#instance.emitter, task.grant, task.message, agentId, task.root);
+      await announceStart(this.#instance, task.grant, task.message, agentId, task.root);
       if (!(await passesBreakers(this.#instance, holder, task))) return undefined;
       return await deliverable(this.#instance, holder, task, checkInput);
     } catch (error) {

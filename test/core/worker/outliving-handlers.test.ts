@@ -52,3 +52,10 @@ it.each(['timeout', 'cancellation'])(
     await world.advance(WRITE_MS);
   },
 );
+
+it('does not suggest freeing the locks of a handler that has only an order key', async () => {
+  await offer(capability('write').handle(() => delay(60_000)));
+  await start('write', {}, { orderKey: 'db', retry, timeoutMs: 1000 });
+  await world.advance(70_000);
+  expect(world.warnings).toEqual([expect.stringMatching(/stop its agent\W*$/)]);
+});

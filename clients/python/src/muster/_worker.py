@@ -412,11 +412,12 @@ async def _outlast(attempt: Attempt, handler: asyncio.Task[_End | None], grace: 
             note = _OVERRUN_NOTE.format(attempt.task["attempt"])
             with suppress(MusterError):  # The task may have been cancelled.
                 await attempt.call("progress", {"fraction": 0, "note": note}, even_if_ended=True)
+            has_locks = attempt.open_locks or attempt.task.get("locks")
             log.warning(
                 "The handler of task '%s' has outlived its attempt, and keeps its locks, order key and limits until "
-                "it returns. Next: let it check context.cancelled, or free the locks: 'muster lock free --task %s'.",
+                "it returns. Next: let it check context.cancelled. To let the next task start, stop its agent%s.",
                 attempt.id,
-                attempt.id,
+                f", or free its locks with 'muster lock free --task {attempt.id} --reason TEXT'" if has_locks else "",
             )
 
 

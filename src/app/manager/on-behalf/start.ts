@@ -144,7 +144,7 @@ async function admit(instance: Instance, agent: AgentRecord, claimed: ClaimedTas
   const { grant, message, root } = claimed;
   const stale = { status: 'stale', task_id: grant.id } as const;
   if (claimed.isRepeat !== true) {
-    announceStart(instance.emitter, grant, message, agent.agent_id, root);
+    await announceStart(instance, grant, message, agent.agent_id, root);
     if (!(await passesBreakers(instance, agent.instance, claimed))) return stale;
   }
   try {

@@ -5,6 +5,7 @@
 
 import { RETRY_DELAY_MS } from '../../../base/async/retry-call.js';
 import { reportFailure } from '../../../base/async/service.js';
+import type { OutgoingMessage } from '../../../base/bus/port.js';
 import { eventKey, exchangeName } from '../../../base/bus/topology.js';
 import { propertyOf } from '../../../base/errors/record.js';
 import type { Cancel } from '../../../base/time/clock.js';
@@ -12,8 +13,11 @@ import type { EmittedRecord } from '../../catalog.js';
 import type { CoreInstance } from '../../instance.js';
 
 const MAX_UNCONFIRMED = 100_000;
+const MAX_UNCONFIRMED_BYTES = 32 * 1024 * 1024;
 /** An announcement may be missed, and Redis may lose the patterns, so a process that has subscribers reads them again. */
 const MAX_AGE_MS = 10_000;
+
+type OwnEvent = OutgoingMessage & { readonly type: string };
 
 export class ConfirmedEvents {
   readonly #instance: CoreInstance;
@@ -21,8 +25,9 @@ export class ConfirmedEvents {
   #readAt = 0;
   #number = 0;
   #unconfirmed = 0;
+  #unconfirmedBytes = 0;
   /** The events that wait for their next attempt, and its timer. */
-  readonly #failed: (readonly [EmittedRecord, number: number])[] = [];
+  readonly #failed: OwnEvent[] = [];
   #retry: Cancel | undefined;
   #isStopped = false;
 
@@ -51,45 +56,49 @@ export class ConfirmedEvents {
   }
 
   publish(record: EmittedRecord): void {
-    if (this.#unconfirmed >= MAX_UNCONFIRMED) {
-      this.#report(record);
+    const { config, id } = this.#instance;
+    const body = Buffer.from(JSON.stringify(record));
+    if (this.#unconfirmed >= MAX_UNCONFIRMED || this.#unconfirmedBytes + body.length > MAX_UNCONFIRMED_BYTES) {
+      this.#report(record.event);
       return;
     }
     this.#unconfirmed += 1;
-    void this.#attempt(record, ++this.#number);
+    this.#unconfirmedBytes += body.length;
+    void this.#attempt({
+      exchange: exchangeName(config.MUSTER_PREFIX, 'event'),
+      routingKey: eventKey(record.event),
+      body,
+      type: record.event,
+      messageId: `${id}-own-${++this.#number}`,
+      appId: 'muster',
+    });
   }
 
   /** Never rejects. */
-  async #attempt(record: EmittedRecord, number: number): Promise<void> {
-    const { topics, config, id, ports } = this.#instance;
+  async #attempt(message: OwnEvent): Promise<void> {
+    const { topics, ports } = this.#instance;
     try {
-      await topics.send({
-        exchange: exchangeName(config.MUSTER_PREFIX, 'event'),
-        routingKey: eventKey(record.event),
-        body: Buffer.from(JSON.stringify(record)),
-        type: record.event,
-        messageId: `${id}-own-${number}`,
-        appId: 'muster',
-      });
+      await topics.send(message);
     } catch (error) {
       if (propertyOf(error, 'retryable') === true && !this.#isStopped) {
-        this.#failed.push([record, number]);
+        this.#failed.push(message);
         this.#retry ??= ports.clock.after(RETRY_DELAY_MS, () => this.#retryNow());
         return;
       }
-      this.#report(record);
+      this.#report(message.type);
     }
     this.#unconfirmed -= 1;
+    this.#unconfirmedBytes -= message.body.length;
   }
 
   #retryNow(): void {
     this.#retry?.();
     this.#retry = undefined;
-    for (const [record, number] of this.#failed.splice(0)) void this.#attempt(record, number);
+    for (const message of this.#failed.splice(0)) void this.#attempt(message);
   }
 
   /** The report is an event too, whose own loss must not cause another. */
-  #report({ event }: EmittedRecord): void {
+  #report(event: string): void {
     if (event !== 'message.dropped') this.#instance.losses.add({ kind: 'event', name: event, reason: 'unpublished' });
   }
 

@@ -45,6 +45,9 @@ const OWED_EVENTS = [
   'approval.requested',
 ];
 
+/** The process stores this event itself, and so must know that it has a reader (queue/attempt/claim.ts). */
+const START_EVENT = 'task.started';
+
 /** In place of an event in a field: the pattern matches other events of Muster's own (events/confirmed.ts). */
 const OTHER_EVENTS = '#other';
 
@@ -96,7 +99,7 @@ export class SubscriptionStore {
     return patterns.flatMap((pattern) => {
       const matches = (event: string): boolean => matchesAny([pattern], event);
       const hasOthers = this.#eventNames.some((event) => !OWED_EVENTS.includes(event) && matches(event));
-      const events = [...OWED_EVENTS.filter(matches), ...(hasOthers ? [OTHER_EVENTS] : [])];
+      const events = [...[...OWED_EVENTS, START_EVENT].filter(matches), ...(hasOthers ? [OTHER_EVENTS] : [])];
       return events.map((event) => `${event} ${name} ${pattern}`);
     });
   }

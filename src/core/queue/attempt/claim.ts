@@ -13,11 +13,13 @@ import { toClass, toPriority } from '../../../base/priority.js';
 import { extrasIn } from '../../../base/telemetry/trace-extras.js';
 import { newTraceparent } from '../../../base/telemetry/tracing.js';
 import { type Clock, sleep } from '../../../base/time/clock.js';
+import type { EmittedEvents } from '../../catalog.js';
 import type { Emitter } from '../../emitter.js';
 import type { Task, TaskMessage } from '../../tasks/contract.js';
 import { isLetterOfTask } from '../dead-letters/message.js';
 import { expiryOf, messageFingerprint } from '../deliver/envelope.js';
 import { type DecodedTask, decodeTask } from '../deliver/read-message.js';
+import { oweEvent } from '../replies/owed-events.js';
 import { checkedReplyRequest, replyRequestOf } from '../replies/request.js';
 import type { ReplyStore } from '../replies/store.js';
 import { attemptFields } from '../task/events.js';
@@ -274,7 +276,7 @@ export async function claimReported(
   // Another manager claimed this attempt for the same agent since `task` was read.
   if (answer.outcome === 'held' && answer.by === holder && answer.second !== true) return held();
   if (answer.outcome !== 'granted') return undefined;
-  announceStart(emitter, answer, task, agentOf(holder), task.root);
+  emitter.emit('task.started', startEvent(answer, task, agentOf(holder), task.root));
   return answer;
 }
 
@@ -340,25 +342,42 @@ export async function shelveTask(
   if (task !== undefined) await claimTask(deps, task, delivery, claimer);
 }
 
-/** Emits task.started. Capability and priority come from the task's message or record. */
-export function announceStart(
-  emitter: Emitter,
+/** Capability and priority come from the task's message or record. */
+function startEvent(
   { id: task, attempt, waitedMs: waited_ms }: Grant,
   message: Pick<TaskMessage, 'capability' | 'priority' | 'step' | 'labels'>,
   agent: string,
   root: string | undefined,
-): void {
+): EmittedEvents['task.started'] {
   const { capability, priority } = message;
   const place = attemptFields(task, root, message);
-  emitter.emit('task.started', {
-    task,
-    capability,
-    agent,
-    attempt,
-    waited_ms,
-    priority: toPriority(priority),
-    ...place,
-  });
+  return { task, capability, agent, attempt, waited_ms, priority: toPriority(priority), ...place };
+}
+
+interface StartDeps extends Pick<ClaimDeps, 'emitter'> {
+  readonly ports: Pick<ClaimDeps['ports'], 'tasks' | 'clock'>;
+  readonly confirmedEvents: { has(event: string): boolean };
+}
+
+/**
+ * Emits task.started. While a durable queue receives that event, it is stored first, and the handler must wait for the
+ * result. So no handler runs whose start a killed process has left unannounced. Never rejects.
+ */
+export function announceStart(
+  { emitter, ports, confirmedEvents }: StartDeps,
+  ...start: Parameters<typeof startEvent>
+): Promise<void> | undefined {
+  const event = 'task.started';
+  const data = startEvent(...start);
+  if (!confirmedEvents.has(event)) return void emitter.emit(event, data);
+  return oweEvent(ports.tasks, data.task, { event, at: ports.clock.now(), data }).then(
+    (content) => emitter.emit(event, data, content),
+    (error) => {
+      reportFailure(emitter, 'store the start of a task', error);
+      // The process publishes the event itself.
+      emitter.emit(event, data);
+    },
+  );
 }
 
 // ---------------------------------------------------------------- messages

@@ -88,7 +88,7 @@ export class ManagerWorker implements Service {
   }
 
   async #run(delivery: Delivery): Promise<void> {
-    const { id: holder, ports, emitter } = this.#instance;
+    const { id: holder, ports } = this.#instance;
     const read = await readTask(this.#instance, delivery, this.#claimer);
     const claimed = read && (await claimTask(this.#instance, read, delivery, this.#claimer));
     if (claimed === undefined) return;
@@ -96,7 +96,7 @@ export class ManagerWorker implements Service {
     const [agent, began] = [agentOf(holder), ports.clock.monotonic()];
     this.#running.add(grant.id);
     try {
-      announceStart(emitter, grant, message, agent, root);
+      await announceStart(this.#instance, grant, message, agent, root);
       const end = await this.#work.run(claimed).catch((error) => failureOf(error, ports.clock.now()));
       if (this.#instance.closed) return;
       const attempt = {

@@ -116,8 +116,8 @@ export class Executor {
   }
 
   async call(): Promise<Executed> {
-    this.#begin(this.#offered.task.grant);
-    let end = await this.#lifetime.run(new AttemptWork(this.attempt, this.#lifetime), () => this.#perform());
+    const announced = this.#begin(this.#offered.task.grant);
+    let end = await this.#lifetime.run(new AttemptWork(this.attempt, this.#lifetime), () => this.#perform(announced));
     if (this.#residence?.isWaiting && !(await this.#residence.leave(end === 'abandoned'))) end = 'abandoned';
     this.#close(end);
     const slotFree = this.#cleanUp();
@@ -128,9 +128,10 @@ export class Executor {
   }
 
   /** The stages that a timeout, cancellation or shutdown may cut short. Never rejects. */
-  async #perform(): Promise<AttemptEnd> {
+  async #perform(announced: Promise<void> | undefined): Promise<AttemptEnd> {
     const { task } = this.#offered;
     try {
+      if (announced !== undefined) await announced.then(() => this.attempt.signal.throwIfAborted());
       const offer = this.#resolveOffer();
       if (this.#deps.backup !== undefined && task.grant.attempt > 1 && !needsDatabase(offer.record.tags)) {
         const outage = await outageRefusal(this.attempt.client.instance, task.grant);
@@ -185,12 +186,14 @@ export class Executor {
     return values.throughOutages(() => values.checkSize(this.#resultName, output), this.attempt.signal);
   }
 
-  #begin(grant: Grant): void {
+  /** Returns the result of announceStart(). */
+  #begin(grant: Grant): Promise<void> | undefined {
     const { message, root } = this.#offered.task;
-    announceStart(this.#deps.emitter, grant, message, this.#deps.agentId, root);
+    const announced = announceStart(this.attempt.client.instance, grant, message, this.#deps.agentId, root);
     const { timeoutMs } = this.attempt;
     if (timeoutMs !== undefined) this.#lifetime.timeLimit.start(timeoutMs);
     this.#watchLocks();
+    return announced;
   }
 
   /** A suspension ends reservations, which the code would still rely on. */
@@ -277,7 +280,7 @@ export class Executor {
   #onResumed(grant: Grant): void {
     this.attempt.onResumed(grant);
     this.cachedSpans?.next();
-    this.#begin(grant);
+    void this.#begin(grant);
   }
 
   /** A manager would otherwise end the overdue attempt. */
@@ -301,7 +304,8 @@ export class Executor {
   #prolongGrace(): void {
     if (this.#isProlongingGrace) return;
     this.#isProlongingGrace = true;
-    prolongGraceUntil(this.#lifetime.returned, this.attempt);
+    const hasLocks = this.#lifetime.lockHolder.hasStoredLocks || this.#offered.task.message.locks !== undefined;
+    prolongGraceUntil(this.#lifetime.returned, this.attempt, hasLocks);
   }
 
   /** Ends the attempt if it loses a lock that the task acquired before it was dispatched. */

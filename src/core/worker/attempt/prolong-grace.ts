@@ -11,16 +11,17 @@ import type { Attempt } from './attempt.js';
 const RENEW_MS = GRACE_MS / 3;
 
 /** Renews the attempt's grace period until `returned` resolves. */
-export function prolongGraceUntil(returned: Promise<void>, attempt: Attempt): void {
+export function prolongGraceUntil(returned: Promise<void>, attempt: Attempt, hasLocks: boolean): void {
   const { id, token, client } = attempt;
   const { ports, emitter, ending } = client.instance;
   const renew = (elapsedMs: number): void => {
-    if (elapsedMs === GRACE_MS)
+    if (elapsedMs === GRACE_MS) {
+      const freeing = hasLocks ? `, or free its locks with 'muster lock free --task ${id} --reason TEXT'` : '';
       attempt.warn(
-        `The handler has ignored its signal for ${GRACE_MS / 1000} s, and keeps its locks, order key and limits until it returns. Pass context.signal to what it calls. To let the next task start, stop its agent, or free its locks with 'muster lock free --task ${id} --reason TEXT'`,
+        `The handler has ignored its signal for ${GRACE_MS / 1000} s, and keeps its locks, order key and limits until it returns. Pass context.signal to what it calls. To let the next task start, stop its agent${freeing}`,
       );
-    if (elapsedMs === GRACE_MS)
       inBackground(emitter, 'note an overrun', ports.tasks.progress(id, token, 0, overrunNote(attempt.attempt)));
+    }
     inBackground(emitter, 'prolong a grace period', ports.tasks.extend(id, token, GRACE_MS));
     cancel = ports.clock.after(RENEW_MS, () => renew(elapsedMs + RENEW_MS));
   };

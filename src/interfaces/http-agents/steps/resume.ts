@@ -31,7 +31,7 @@ export async function resume({ client, attempt }: HostRequest, request: ResumeRe
       maxAttempts: task.max_attempts,
       waitedMs: 0,
     };
-    announceStart(instance.emitter, grant, message, agent, root);
+    await announceStart(instance, grant, message, agent, root);
     const isChecked = action === 'continue' && isUnderBudget(message);
     const refusal = isChecked
       ? await refusalOfResident(instance, { grant, message, root }, agent, undefined)
@@ -44,7 +44,7 @@ export async function resume({ client, attempt }: HostRequest, request: ResumeRe
   if (grant === undefined) return {};
   const { task, message } = await httpAgentsOf(instance).running(attempt);
   const root = task.root ?? task.run;
-  announceStart(instance.emitter, grant, message, agent, root);
+  await announceStart(instance, grant, message, agent, root);
   return (await passesAdmission(instance, holder, { grant, message, root })) ? { attempt: grant.attempt } : {};
 }
 

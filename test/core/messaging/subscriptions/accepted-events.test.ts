@@ -147,8 +147,8 @@ describe.each([
     expect(heard.map((event) => Object(event).phase).sort()).toEqual(['cancelled', 'completed']);
   });
 
-  it('task.started, which the store does not keep', async () => {
-    expect(await heardOf('task.started', (client) => client.submit('send'))).toMatchObject([{ capability: 'send' }]);
+  it.each(['task.started', 'task.submitted'])('%s', async (topic) => {
+    expect(await heardOf(topic, (client) => client.submit('send'))).toMatchObject([{ capability: 'send' }]);
   });
 
   it('approval.requested', async () => {
@@ -157,6 +157,19 @@ describe.each([
     );
     expect(heard).toMatchObject([{ capability: 'send' }]);
   });
+});
+
+it('announces the start of a handler although its agent publishes nothing', async () => {
+  const heard: unknown[] = [];
+  await world.until(world.client.subscribe('task.started', (event) => void heard.push(event), { durable: 'books' }));
+  const { instance } = await agent(
+    'ann',
+    capability('pay').handle(() => 'paid'),
+  ).start(world.client);
+  instance.feed.stop();
+  const { id } = await world.until(world.client.submit('pay'));
+  await world.advance(10_000);
+  expect(heard).toMatchObject([{ task: id, agent: 'ann', attempt: 1 }]);
 });
 
 it('announces the failure of a workflow that is replayed before any process has recorded its end', async () => {
@@ -197,6 +210,15 @@ describe('an event of a process that has lost its connection', () => {
     for (const { instance } of clients) fleet.broker.reconnect(instance.ports.bus);
     await fleet.pass(15_000);
     expect(heard.sort()).toEqual(['early', 'late']);
+  });
+
+  it('is reported if the waiting events already take 32 MiB', async () => {
+    const { fleet, clients } = await disconnected();
+    const { emitter, ports } = clients[0]!.instance;
+    for (let n = 0; n < 33; n++) emitter.emit('limit.resumed', { limit: 'x '.repeat(500_000 + 2 ** 14) });
+    fleet.broker.reconnect(ports.bus);
+    await fleet.pass(15_000);
+    expect(fleet.dropped('unpublished')).toBe(1);
   });
 
   it('is reported if the process stops first', async () => {
