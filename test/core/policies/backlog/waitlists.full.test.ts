@@ -6,6 +6,7 @@ import { queueOf } from '../../../../src/core/policies/backlog/waitlist/message.
 import { capability } from '../../../../src/index.js';
 import { reportLines } from '../../../../src/modules/backlog/text.js';
 import { startErasure } from '../../../../src/modules/tenancy/tenants/data/erase.js';
+import { exportTenant } from '../../../../src/modules/tenancy/tenants/data/export.js';
 import { eventually } from '../../../support/eventually.js';
 import { sampleOf } from '../../../support/seeds.js';
 import { type World, world } from '../../../support/world.js';
@@ -128,6 +129,26 @@ it("erases a tenant's waitlisted tasks, and starts only those of others", async 
   const erasure = await (await startErasure(w.client.instance, 'acme', { dryRun: false, actor: 'test' })).ended;
   await until(w.client, () => ran.length > 0);
   expect([erasure.status, ran, await w.client.task('erased')]).toEqual(['completed', ['kept'], undefined]);
+});
+
+it("exports a tenant's waitlisted tasks, which then still run", async () => {
+  await fill();
+  await publish(w.client, ['own'], { parameters: 'secret' });
+  await publish(w.client, ['other'], { tenant: 'beta' });
+  const run = { id: 'r', tasks: ['beta', 'acme'].map((tenant) => ({ key: tenant, capability: 'job', tenant })) };
+  const body = Buffer.from(JSON.stringify(run));
+  await w.client.instance.ports.bus.publish({ exchange: `${w.prefix}.submit`, routingKey: 'run', body });
+  await until(w.client, async () => (await waitlisted(w.client)) === 3);
+  const lines: { kind?: string; task?: string }[] = [];
+  await exportTenant(w.client.instance, 'acme', { actor: 'test', write: (line) => void lines.push(line) });
+  expect(
+    lines.filter(({ kind }) => kind === 'waitlisted').sort((a, b) => a.task!.localeCompare(b.task!)),
+  ).toMatchObject([
+    { task: 'own', body: { parameters: 'secret' } },
+    { task: 'r.acme', body: { tenant: 'acme' } },
+  ]);
+  await tasks().setCap('capability:job', undefined);
+  await until(w.client, () => ran.length === 4);
 });
 
 it("forecasts the counts of an erasure for a tenant's waitlisted tasks and runs", async () => {

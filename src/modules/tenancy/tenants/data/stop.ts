@@ -3,7 +3,7 @@
 import { waitForAll } from '../../../../base/async/wait-for-all.js';
 import { errorRecord } from '../../../../base/errors/record.js';
 import { ApiKeys } from '../../../../core/access/api-keys.js';
-import { HeldWaitlists, type Waitlisted } from '../../../../core/policies/backlog/waitlist/held.js';
+import type { Waitlisted } from '../../../../core/policies/backlog/waitlist/held.js';
 import { NOTIFY_CAPABILITY } from '../../../../core/ports/reserved-names.js';
 import { hasUndoKey } from '../../../../core/queue/task/rules/of-workflow.js';
 import { isFinal, type Task } from '../../../../core/tasks/contract.js';
@@ -11,6 +11,7 @@ import { type Notification, sealedNotification } from '../../../automation/notif
 import { submitNotification } from '../../../automation/notifications/submit.js';
 import { Triggers } from '../../../automation/triggers/client.js';
 import { selected, type TenantVisit, taskPages, type Visit } from './visit.js';
+import { readWaitlisted } from './waitlisted.js';
 
 /** What the tenant's tasks show about the messages that they may have left in RabbitMQ. */
 export interface Survey {
@@ -74,25 +75,13 @@ export function mayBeQueued({ status, reason, attempt, ready_at, submitted_prior
  * Stores the tenant's waitlisted tasks without dispatching them, so that visitUnfinished() cancels them. Only runs are
  * held, because mayBeQueued() would overlook the original message of a held task.
  */
-async function visitWaitlisted(visit: TenantVisit, survey: Survey): Promise<void> {
-  const { instance, tenant, purpose, found, problem } = visit;
-  const waitlists = await HeldWaitlists.open(instance, { tenant });
-  try {
+function visitWaitlisted(visit: TenantVisit, survey: Survey): Promise<void> {
+  return readWaitlisted(visit, async (own, waitlists) => {
     const store = async (message: Waitlisted) =>
       waitlists.store([message], 'run' in message.entry ? await waitlists.holdingTime() : undefined);
-    for await (const { found: own } of waitlists.matches(CANCEL_BATCH_SIZE)) {
-      await found('messages', { count: own.length, erase: () => waitForAll(own.map(store)) });
-      if (purpose === 'count') await forecast(visit, survey, own);
-    }
-    const missed = await waitlists.missed();
-    if (missed > 0)
-      problem({
-        what: `${missed} published tasks that a cap keeps in RabbitMQ could not be read, and may belong to the tenant`,
-        next: 'Repeat this with the RabbitMQ login of a manager',
-      });
-  } finally {
-    waitlists.close();
-  }
+    await visit.found('messages', { count: own.length, erase: () => waitForAll(own.map(store)) });
+    if (visit.purpose === 'count') await forecast(visit, survey, own);
+  });
 }
 
 /** A dry run does not store waitlisted tasks, so this counts them in place of the later stages. */

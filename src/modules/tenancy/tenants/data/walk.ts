@@ -20,6 +20,7 @@ import { mayBeQueued, type Survey, visitKeys, visitSchedules, visitTriggers, vis
 import { visitCharts, visitDeliveries, visitMismatches } from './traces.js';
 import { visitNotifications, visitStaleRows, visitTrees } from './trees.js';
 import { dataOf, type TenantVisit, type Visit, type Visitor } from './visit.js';
+import { exportWaitlisted } from './waitlisted.js';
 
 /**
  * How long after its end a task can still cause writes. An agent gives an aborted handler 5 s to return, and a process
@@ -47,6 +48,8 @@ export async function walkTenant(instance: TenantHost, tenant: string, visitor: 
   await visitSchedules(visit);
   await visitTriggers(visit);
   await visitUndelivered(visit);
+  // Before the stored tasks, which a waitlisted one may join meanwhile.
+  if (purpose === 'export') await exportWaitlisted(visit);
   const survey = purpose === 'export' ? undefined : await visitUnfinished(visit);
   // Before the tasks: a manager submits the task of an open turn that has none.
   await visitChats(visit);
