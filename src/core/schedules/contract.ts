@@ -86,6 +86,9 @@ export const schedule = z.strictObject({
   queued_at: z.string().optional().meta({
     description: 'The oldest occurrence that waits for the previous task to finish, or for room under a cap.',
   }),
+  waits_for: z.string().optional().meta({
+    description: 'The task that this occurrence waits for. If it is cancelled, its handler has not returned.',
+  }),
   /** The last occurrence that submitted a task. */
   last_at: z.string().optional(),
   /** The id of that task. */

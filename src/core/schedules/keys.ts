@@ -23,6 +23,7 @@ export const SCHEDULE = defineHash('SCHEDULE', {
   next_at: time('n', 'ms of the next occurrence'),
   queued_at: time('b', 'ms of the oldest held occurrence, which waits for the previous task or for room'),
   queued_later: text('bl', 'ms of the other held occurrences, oldest first, separated by spaces'),
+  waits_for: text('w', 'id of the task that the held occurrence waited for at the last check'),
   last_at: time('la', 'ms of the last occurrence that submitted a task'),
   last_task: text('lt', 'id of that task'),
   earlier_tasks: text('et', 'ids of up to 100 other tasks whose trees may be unfinished, separated by spaces'),

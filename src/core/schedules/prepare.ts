@@ -82,6 +82,7 @@ export function toSchedule(stored: StoredSchedule): Schedule {
     paused: stored.paused,
     fired: stored.fired,
     skipped: stored.skipped,
+    ...(stored.waitsFor !== undefined && { waits_for: stored.waitsFor }),
     last_task: stored.lastTask,
     ...(Object.fromEntries(known.map(([name, ms]) => [name, isoTime(ms)])) as Pick<
       Schedule,

@@ -32,6 +32,8 @@ export interface StoredSchedule {
   readonly nextAt?: number;
   /** The occurrences that wait for an earlier task to end, or for room under a cap or an order key. Oldest first. */
   readonly held: readonly number[];
+  /** The task that the oldest of them waited for at the last check. */
+  readonly waitsFor?: string;
   readonly lastAt?: number;
   readonly lastTask?: string;
   /** Other tasks whose trees may be unfinished. Cleared when an occurrence passes the overlap policy. */
@@ -50,7 +52,7 @@ export interface ScheduleStep {
   readonly decidedOn?: number;
   /** The overlap rule of the schedule at this revision. await_previous: cancel_previous has cancelled `busy`. */
   readonly overlap: NonNullable<ScheduleSpec['overlap']> | 'await_previous';
-  /** An earlier task whose tree the caller found unfinished. The store itself checks only the roots. */
+  /** A task that keeps an earlier tree unfinished. The store itself checks only the roots. */
   readonly busy?: string | undefined;
   /** The occurrence to submit a task for. */
   readonly moment: number;
@@ -249,6 +251,7 @@ function toSchedule(hash: Hash): StoredSchedule {
     paused: stored.paused === true,
     nextAt: stored.next_at,
     held: [stored.queued_at ?? [], stored.queued_later?.split(' ').map(Number) ?? []].flat(),
+    waitsFor: stored.waits_for,
     lastAt: stored.last_at,
     lastTask: stored.last_task,
     earlierTasks: stored.earlier_tasks?.split(' '),

@@ -16,7 +16,7 @@ local function held_of(key)
 end
 
 local function set_held(key, held)
-  redis.call('HDEL', key, SCHEDULE.queued_at, SCHEDULE.queued_later)
+  redis.call('HDEL', key, SCHEDULE.queued_at, SCHEDULE.queued_later, SCHEDULE.waits_for)
   if held[1] then redis.call('HSET', key, SCHEDULE.queued_at, held[1]) end
   if held[2] then redis.call('HSET', key, SCHEDULE.queued_later, table.concat(held, ' ', 2)) end
 end

@@ -12,7 +12,7 @@
 --   skipped: number of skipped occurrences
 --   overlap: the policy if an earlier tree is unfinished: "skip" | "allow" | "cancel_previous" | "queue" |
 --     "await_previous": `busy` is cancelled and still stopping, so the occurrence replaces the held ones
---   busy: an earlier task whose tree the caller found unfinished. The script itself checks only the roots
+--   busy: a task that keeps an earlier tree unfinished. The script itself checks only the roots
 -- ARGV[13]: the JSON of the task's budget terms | ''; optional
 -- ARGV[14]: its watermark, as watermark.lua reads it; optional
 -- ARGV[15..]: the task, as submission-codec.lua reads it; optional
@@ -22,7 +22,7 @@
 --   {"order_full"}: its order key is full, and the occurrence is held
 --   {"full", used bytes, maxmemory}: Redis has reached the watermark, and the occurrence stays due
 --   {"refused", ...}: a policy has refused the task, and the occurrence is held
---   {"skipped" | "queued" | "waits" | "overlaps", root of an unfinished tree}
+--   {"skipped" | "queued" | "waits" | "overlaps", `busy` or an unfinished root}
 --   {"skipped", ""}: no task was given
 --   {"stale"}: the schedule has changed since the caller read it
 
@@ -91,6 +91,7 @@ if is_exclusive then
   end
   if by and overlap == 'cancel_previous' then return above_watermark(watermark) or { 'overlaps', by } end
   if by and kind == 'queued' then
+    redis.call('HSET', key, SCHEDULE.waits_for, by)
     schedule_check(name, now + RECHECK_MS)
     return { 'waits', by }
   end
@@ -102,6 +103,7 @@ if is_exclusive then
     advance(skipped + 1)
     return { 'skipped', by }
   end
+  redis.call('HDEL', key, SCHEDULE.waits_for)
 end
 
 local outcome = accept(decode_submission(id, body, task_terms), watermark)

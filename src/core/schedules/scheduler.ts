@@ -68,7 +68,12 @@ class Scheduler {
   }
 
   async #serve(found: StoredSchedule, now: number): Promise<void> {
-    const { schedules } = this.#deps;
+    const { schedules, trees } = this.#deps;
+    const { waitsFor, nextAt: dueAt = Number.POSITIVE_INFINITY } = found;
+    // A cancelled tree may be large, so it is read again only after the task that was busy has stopped.
+    const isCancelling = found.spec.overlap === 'cancel_previous' && dueAt > now && waitsFor !== undefined;
+    if (isCancelling && (await trees.isStopping(waitsFor)))
+      return schedules.postpone(found.spec.name, Math.min(INTERVAL_MS, dueAt - now));
     let held = found.held.length;
     for (const moment of found.held.slice(0, MAX_STEPS)) {
       const outcome = await this.#fire(found, stepOf(found, { kind: 'queued', decidedOn: moment, moment }));
@@ -112,12 +117,12 @@ class Scheduler {
     // `found` lacks the tasks that this turn has submitted.
     const earlier = step.overlap === 'allow' ? [] : tasksOf((await schedules.find(spec.name)) ?? {});
     const unfinished = await trees.unfinished(earlier, step.overlap === 'cancel_previous');
-    let answer = await schedules.fire({ ...step, busy: unfinished[0] }, task, context, digest, budget);
+    let answer = await schedules.fire({ ...step, busy: unfinished[0]?.busy }, task, context, digest, budget);
     if (answer.outcome === 'overlaps') {
       // If the manager dies here, the occurrence is still due. Another manager cancels the rest, and fires it.
-      const cancelled = [...new Set([answer.by, ...unfinished])];
+      const cancelled = unfinished.length === 0 ? [answer.by] : unfinished.map(({ root }) => root);
       for (const root of cancelled) await trees.cancel(root, `Schedule '${spec.name}' came round again.`);
-      const [stopping] = await trees.unfinished(cancelled, true);
+      const stopping = (await trees.unfinished(cancelled, true))[0]?.busy;
       const after = { ...step, busy: stopping, ...(stopping !== undefined && { overlap: 'await_previous' as const }) };
       answer = await schedules.fire(after, task, context, digest, budget);
     }

@@ -127,3 +127,33 @@ it.each<[string, (n: number, context: Context) => Promise<unknown>]>([
   await result(`${first}.undo-1`);
   expect(effects).toEqual(['book 1', 'book 2', 'refund']);
 });
+
+describe('an occurrence that cancel_previous holds', () => {
+  async function waitsFor(): Promise<string | undefined> {
+    const { schedules } = world.client;
+    const task = { capability: 'booking', parameters: 1 };
+    await world.until(schedules.add({ name: 'book', every_ms: 20_000, overlap: 'cancel_previous', task }));
+    await world.advance(45_000);
+    return (await schedules.get('book'))?.waits_for;
+  }
+
+  it('names the subtask whose handler has not returned', async () => {
+    await offer(
+      capability('write').handle(() => delay(38_000)),
+      capability('booking').handle((_, context) => context.subtask('w', 'write')),
+    );
+    expect(await world.client.task((await waitsFor())!)).toMatchObject({ capability: 'write', status: 'cancelled' });
+  });
+
+  it('names the compensation that has not returned', async () => {
+    await offer(
+      booking(
+        () => delay(15_000),
+        () => false,
+      ),
+    );
+    expect(await world.client.task((await waitsFor())!)).toMatchObject({ status: 'running' });
+    await world.advance(13_000);
+    expect(await world.client.schedules.get('book')).not.toHaveProperty('waits_for');
+  });
+});

@@ -153,12 +153,15 @@ function scheduleText(schedule: Schedule, next: readonly string[]): string[] {
       'queued',
       schedule.queued_at === undefined
         ? undefined
-        : `the task for ${schedule.queued_at} waits for the previous one, or for room`,
+        : `the task for ${schedule.queued_at} waits for ${awaited(schedule)}`,
     ],
     [schedule.paused ? 'next, once resumed' : 'next', next.join('  ')],
     ['stored', schedule.updated_at],
   ]);
 }
+
+const awaited = ({ waits_for: task }: { readonly waits_for?: string | undefined }): string =>
+  task === undefined ? 'the previous one, or for room' : `task ${task} to end, and for its handler to return`;
 
 export async function schedulePause(output: Output, words: Args): Promise<void> {
   const paused = await invoke(pauseSchedule, { name: nameOf(words) });
