@@ -5,9 +5,11 @@ import type { ChatModelStreamEvent } from '@langchain/core/language_models/event
 import { type AIMessageChunk, type BaseMessage, HumanMessage } from '@langchain/core/messages';
 import type { ChatGenerationChunk, LLMResult } from '@langchain/core/outputs';
 import { AsyncLocalStorageProviderSingleton } from '@langchain/core/singletons';
+import { inBackground } from '../../base/async/service.js';
+import { NotSupported } from '../../base/errors/errors.js';
 import { propertyOf } from '../../base/errors/record.js';
 import { causesOf } from '../../base/errors/retry-advice.js';
-import { type CallReservation, type Context, servicesOf } from '../../core/adapter/index.js';
+import { type CallReservation, type Context, onEnd, servicesOf } from '../../core/adapter/index.js';
 import { payingContext } from '../../core/context/payer.js';
 import { currentWork, type RunningWork } from '../../core/context/running-work.js';
 import { isSpent } from '../../core/policies/budgets/rules.js';
@@ -19,6 +21,7 @@ import { cutOffText, fullContextText } from '../ai/output-limit.js';
 import { meaningOf, receivedBefore } from '../ai/provider.js';
 import type { Interruption, Meter } from '../ai/quote.js';
 import type { ReportedUsage } from '../ai/remote-contract.js';
+import { meterBundledCopies } from './bundled-copies.js';
 import { describeCall, type Fields, isCutOff, usageOf } from './model-calls.js';
 import { asOneCall, hookModels, METER_NAME, outerWatcher, refuseCall, watchCall } from './model-hooks.js';
 import { type OpenCall, otherRequests } from './other-requests.js';
@@ -67,8 +70,11 @@ export const modelsHooked = hookModels(() => {
   return work && { findMeter, followOthers: () => otherRequests(findMeter) };
 });
 
-const currentNode = (): string | undefined =>
-  AsyncLocalStorageProviderSingleton.getRunnableConfig()?.metadata?.langgraph_node;
+meterBundledCopies(meterOfWork);
+
+/** That of the node or runnable whose code is calling. */
+const currentMetadata = (): Fields => AsyncLocalStorageProviderSingleton.getRunnableConfig()?.metadata ?? {};
+const currentNode = (): string | undefined => currentMetadata().langgraph_node as string | undefined;
 
 export class ModelMeter extends BaseCallbackHandler {
   override name = METER_NAME;
@@ -172,6 +178,12 @@ export class ModelMeter extends BaseCallbackHandler {
     return {
       end: (usage) => this.#end(id, usage),
       cut: (usage) => this.#end(id, usage, { cap: this.#calls.get(id)?.cap, isSilent: false }),
+      endWithHandler: (usage) =>
+        onEnd(this.#context, () => {
+          // The provider may continue to generate.
+          const ended = this.#end(id, usage(), { cap: this.#calls.get(id)?.cap, isSilent: true });
+          inBackground(servicesOf(this.#context.client).emitter, 'charge an unread stream', ended);
+        }),
       fail: (error) => this.handleLLMError(error, id),
     };
   }
@@ -185,9 +197,23 @@ export class ModelMeter extends BaseCallbackHandler {
     if (wasSpent) throw await account.spentError(bill.cost);
   }
 
+  /** For a call whose usage cannot be known. Rejects with NOT_SUPPORTED if a budget limits model calls. */
+  async requireNoBudget(): Promise<void> {
+    const { limits } = await (await Account.of(this.#context)).budget();
+    if (limits.tokens === undefined && limits.usd === undefined) return;
+    throw NotSupported(
+      'An embedding model has made a request that Muster cannot measure, and so cannot charge to the budget',
+      "Use new MeteredEmbeddings(model) from 'muster/langgraph' in its place",
+    );
+  }
+
   async #accountFor(described: Description): Promise<Pick<Call, 'account' | 'meter' | 'model'>> {
     const account = await Account.of(this.#context);
-    const prices = { ...this.#prices, ...described.prices };
+    const prices = {
+      ...this.#prices,
+      ...(currentMetadata().muster_prices as Description['prices']),
+      ...described.prices,
+    };
     const meter = meterOf(servicesOf(this.#context.client), account.root, { ...described, prices });
     return { account, meter, model: nameOf(modelOf(described)) };
   }

@@ -90,6 +90,24 @@ export const asOneCall = <T>(code: () => T): T => currentCall.run(newCall(), cod
 
 export const outerWatcher = (): Watcher | undefined => currentCall.getStore()?.outer;
 
+let isConfiguring = false;
+
+/** Whether the calling code belongs to a copy of LangChain with these hooks, or to a call that they follow. */
+export function isHooked(): boolean {
+  const call = currentCall.getStore();
+  return isConfiguring || (call?.batch === undefined ? call : call.batch.around) !== undefined;
+}
+
+const markingConfiguration = (method: Method): Method =>
+  function (...args) {
+    isConfiguring = true;
+    try {
+      return method.apply(this, args);
+    } finally {
+      isConfiguring = false;
+    }
+  };
+
 /** Fails the call that is beginning. LangChain would print an error that a callback throws. */
 export function refuseCall(error: unknown): void {
   const start = starting.getStore();
@@ -297,6 +315,7 @@ export async function hookModels(findCaller: FindCaller): Promise<void> {
     );
     wrap(BaseLLM.prototype, '_streamIterator', meteredStream(findCaller));
     wrap(CallbackManager, 'configure', addingMeter);
+    wrap(CallbackManager, '_configureSync', markingConfiguration);
     wrap(CallbackManager.prototype, 'handleChatModelStart', throwingRefusal);
     wrap(CallbackManager.prototype, 'handleLLMStart', throwingRefusal);
     wrap(Runnable.prototype, 'batch', markingBatch);

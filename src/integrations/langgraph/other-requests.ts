@@ -2,12 +2,15 @@
 //
 // These tell no callback, and share only AsyncCaller, which gets an opaque function. So such a request is recognized
 // when that function calls fetch(), and is reserved before it is sent. The response of a client that does not use the
-// global fetch() is charged afterwards.
+// global fetch() is charged afterwards, or refused under a budget if it has only vectors.
 
 import type { Description } from '../ai/described.js';
 import type { ReportedUsage } from '../ai/remote-contract.js';
 import type { Fetch, OtherRequests } from './model-hooks.js';
-import { describeRequest, describeResponse, isPaidPath, NOTHING_SEEN, usageAfter } from './raw-calls.js';
+import { describeRequest, describeResponse, isEmbedding, isPaidPath, NOTHING_SEEN, usageAfter } from './raw-calls.js';
+
+/** More than the events of the longest answer, so that a stream which the client abandons is still read to its usage. */
+const READ_AHEAD_BYTES = 16 * 1024 * 1024;
 
 /** A call that has its reservation. Only its first end counts. */
 export interface OpenCall {
@@ -15,6 +18,8 @@ export interface OpenCall {
   end(usage?: ReportedUsage): Promise<void>;
   /** Ends a call whose response has broken off. */
   cut(usage: ReportedUsage): Promise<void>;
+  /** Ends the call with `usage()` if it outlasts its handler. */
+  endWithHandler(usage: () => ReportedUsage): void;
   /** Ends a call without a response. */
   fail(error: unknown): Promise<void>;
 }
@@ -22,6 +27,7 @@ export interface OpenCall {
 interface Payer {
   open(described: Description): Promise<OpenCall>;
   record(described: Description, usage: ReportedUsage): Promise<void>;
+  requireNoBudget(): Promise<void>;
 }
 
 /** Follows one call of AsyncCaller. `findPayer` is called only for a paid request. */
@@ -40,6 +46,7 @@ export function otherRequests(findPayer: () => Payer | undefined): OtherRequests
       const record = async (usage: ReportedUsage): Promise<void> => {
         const described = describeResponse(usage, result);
         if (described !== undefined) await findPayer()?.record(described, usage);
+        else if (isEmbedding(result)) await findPayer()?.requireNoBudget();
       };
       if (isStream(result)) recordAtEnd(result, record);
       else await record(usageAfter(NOTHING_SEEN, result));
@@ -94,7 +101,12 @@ function chargingEvents(call: OpenCall): TransformStream<Uint8Array, Uint8Array>
     flush: () => call.end(usage),
     cancel: () => call.cut(usage),
   };
-  return new TransformStream(transformer, undefined, { highWaterMark: Number.POSITIVE_INFINITY });
+  call.endWithHandler(() => usage);
+  return new TransformStream(
+    transformer,
+    undefined,
+    new ByteLengthQueuingStrategy({ highWaterMark: READ_AHEAD_BYTES }),
+  );
 }
 
 const isStream = (value: unknown): value is AsyncIterable<unknown> =>

@@ -1,26 +1,56 @@
-// Reads the requests and responses of providers, in the formats of OpenAI and Anthropic. Pure functions.
+// Reads the requests and responses of providers: chats in the formats of OpenAI and Anthropic, and embeddings in any. Pure
+// functions.
 import type { Description } from '../ai/described.js';
 import type { ReportedUsage } from '../ai/remote-contract.js';
 import { count, valueAt } from '../ai/tokens.js';
 import { describePrompt, describeTexts, type Fields, firstText } from './model-calls.js';
 
-const PAID_PATH = /\/(embeddings|completions|responses|messages)$/;
+const CHAT_PATH = /\/(completions|responses|messages)$/;
+/** Such as /v1/embeddings, /v2/embed, /v1/embedding/text, or models/NAME:batchEmbedContents. */
+const EMBEDDING_PATH = /\/embed(dings?(\/text)?)?$|:(batchE|e)mbedContents?$|embedding[^/]*:predict$/;
+const MODEL_IN_PATH = /\/models\/([^/:]+):/;
+const TEXT_FIELDS = ['input', 'inputs', 'texts', 'prompt', 'content', 'requests', 'instances'];
+/** No embedding model has fewer. */
+const MIN_DIMENSIONS = 64;
 const DATA_URL = /^data:(\w+\/[\w.+-]+);base64,/;
 
-export const isPaidPath = (url: string): boolean => PAID_PATH.test(URL.parse(url)?.pathname ?? '');
+export const isPaidPath = (url: string): boolean =>
+  [CHAT_PATH, EMBEDDING_PATH].some((path) => path.test(URL.parse(url)?.pathname ?? ''));
 
 /** undefined: the body asks no model. */
 export function describeRequest(url: string, body: unknown): Description | undefined {
   const { model: name, messages, input, prompt, system, instructions } = Object(body);
   const { pathname, origin } = new URL(url);
-  const isEmbedding = pathname.endsWith('/embeddings');
-  const asked: unknown = isEmbedding ? input : (messages ?? input ?? prompt);
+  if (EMBEDDING_PATH.test(pathname)) return describeEmbeddingRequest(pathname, origin, Object(body));
+  const asked: unknown = messages ?? input ?? prompt;
   if (typeof name !== 'string' || asked === undefined) return undefined;
   const model = { provider: pathname.endsWith('/messages') ? 'anthropic' : 'openai', name, url: origin };
   const items = [asked, system ?? instructions ?? []].flat();
-  if (isEmbedding) return describeTexts(items.map(String), model);
   const blocks = items.flatMap((item) => valueAt(item, 'content') ?? item).map(blockOf);
   return { model, prompt: describePrompt(blocks, items.length, body as Fields) };
+}
+
+function describeEmbeddingRequest(path: string, url: string, body: Fields): Description | undefined {
+  const inPath = MODEL_IN_PATH.exec(path)?.[1];
+  const name = firstText(inPath, body.model, body.model_id);
+  const asked = TEXT_FIELDS.map((field) => body[field]).find((value) => value !== undefined);
+  if (name === undefined || asked === undefined) return undefined;
+  // A model that OpenAI lacks is priced by its name.
+  return describeTexts(textsIn(asked), { provider: inPath === undefined ? 'openai' : 'google', name, url });
+}
+
+/** Google repeats the model beside each text. */
+function textsIn(value: unknown): string[] {
+  if (typeof value !== 'object' || value === null) return [String(value)];
+  return Object.entries(value).flatMap(([field, inner]) => (field === 'model' ? [] : textsIn(inner)));
+}
+
+/** Whether a result is the vector of a text or a list of them, possibly under a provider's name for that. */
+export function isEmbedding(result: unknown): boolean {
+  const { embedding, embeddings = embedding ?? result } = Object(result);
+  const vector = Array.isArray(embeddings?.[0]) ? embeddings[0] : embeddings;
+  const isNumeric = Array.isArray(vector) && vector.length >= MIN_DIMENSIONS && vector.every(Number.isFinite);
+  return isNumeric && !vector.every(Number.isInteger);
 }
 
 /** In LangChain's form, as far as an estimate needs it. The Base64 of a file must not count as text. */
@@ -73,8 +103,8 @@ function writtenIn(event: unknown): string {
 
 /** The call of which only this response was seen. undefined: it is neither an answer nor an embedding. */
 export function describeResponse(usage: ReportedUsage, response?: unknown): Description | undefined {
-  const isEmbedding = valueAt(response, 'data', '0', 'embedding') !== undefined;
-  const isPaid = isEmbedding || usage.output !== undefined || usage.received_bytes > 0;
+  const hasVector = valueAt(response, 'data', '0', 'embedding') !== undefined;
+  const isPaid = hasVector || usage.output !== undefined || usage.received_bytes > 0;
   // A model that OpenAI lacks is priced by its name.
   return isPaid && usage.model !== undefined ? describeTexts([], { provider: 'openai', name: usage.model }) : undefined;
 }

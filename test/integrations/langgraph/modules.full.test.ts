@@ -4,6 +4,7 @@ import { cp, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { build } from 'esbuild';
 import { root } from '../../support/muster-program.js';
 
 const PROGRAM = `
@@ -40,6 +41,22 @@ it.each(['@langchain/core', 'alias'])('charges a model whose package has its own
     const program = PROGRAM.replace('@langchain/core/utils/testing', 'models/index.mjs');
     const cwd = join(folder, 'app');
     const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { cwd });
+    expect(JSON.parse(stdout).tokens).toBeGreaterThan(0);
+  } finally {
+    await rm(folder, { recursive: true });
+  }
+});
+
+it('charges a model whose package bundles its own copy', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'muster-bundle-'));
+  try {
+    const outfile = join(folder, 'models.mjs');
+    const stdin = { contents: "export { FakeListChatModel } from '@langchain/core/utils/testing';", resolveDir: root };
+    await build({ stdin, outfile, bundle: true, format: 'esm', platform: 'node', logLevel: 'error' });
+    const program = PROGRAM.replace('@langchain/core/utils/testing', outfile);
+    const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], {
+      cwd: root,
+    });
     expect(JSON.parse(stdout).tokens).toBeGreaterThan(0);
   } finally {
     await rm(folder, { recursive: true });

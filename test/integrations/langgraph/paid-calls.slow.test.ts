@@ -14,6 +14,7 @@ import { AsyncCaller } from '@langchain/core/utils/async_caller';
 import { z } from 'zod';
 import { capability } from '../../../src/core/worker/capability.js';
 import { graphCapability, MeteredEmbeddings } from '../../../src/integrations/langgraph/index.js';
+import { eventually } from '../../support/eventually.js';
 import { parallel, Stage } from './stage.js';
 
 const usage_metadata = { input_tokens: 500, output_tokens: 100, total_tokens: 600 };
@@ -306,6 +307,62 @@ describe("a chat model's low-level request", () => {
     };
     expect(await run(endless, 1000)).toMatchObject({ error: 'BUDGET_SPENT', tokens: 1800 });
   });
+});
+
+describe('an embedding model with another format', () => {
+  const text = ' word'.repeat(500);
+  it.each([
+    ['v2/embed', { model: 'embed-v4.0', texts: [text] }],
+    ['api/embed', { model: 'nomic-embed-text', input: [text] }],
+    ['v1/models/gemini-embedding-001:batchEmbedContents', { requests: [{ content: { parts: [{ text }] } }] }],
+    ['v1/models/text-embedding-005:predict', { instances: [{ content: text }] }],
+  ])('at %s is charged an estimate, and is not sent beyond the budget', async (path, body) => {
+    const embed = () => new AsyncCaller({}).call(post, path, body);
+    expect((await run(embed, 100_000)).tokens).toBeGreaterThan(400);
+    expect(await run(embed, 1)).toMatchObject({ error: 'BUDGET_SPENT', requests: 0 });
+  });
+
+  const vector = Array.from({ length: 384 }, (_, i) => 1 / (i + 2));
+  const returning = <T>(result: T) => new AsyncCaller({}).call(async () => result);
+  const local = { embedQuery: () => returning(vector), embedDocuments: () => returning([vector]) };
+
+  it('is refused under a budget if it does not use fetch(), unless it is wrapped', async () => {
+    expect(await run(local.embedDocuments, 1000)).toMatchObject({ error: 'NOT_SUPPORTED' });
+    expect(await run(() => new MeteredEmbeddings(local).embedQuery('Hi'), 1000)).toMatchObject({ error: undefined });
+  });
+
+  it.each([undefined, { emails: 3 }])('runs without fetch() under the budget %j', async (budget) => {
+    code = local.embedQuery;
+    expect(await stage.client.outcome(await stage.client.submit('handler', {}, { budget }))).toMatchObject({
+      status: 'completed',
+    });
+  });
+
+  it('is not mistaken for a list of ids', async () => {
+    expect(await run(() => returning([...vector.keys()]), 1000)).toMatchObject({ error: undefined });
+  });
+});
+
+it('a low-level request has the prices of the runnable around it', async () => {
+  const ask = () => new AsyncCaller({}).call(post, 'embeddings', { model: 'house', input: 'Hi' });
+  const metadata = { muster_prices: { house: { input: 1000, output: 0 } } };
+  const spending = async (given: typeof code) => {
+    code = given;
+    const task = await stage.client.submit('handler', {}, { budget: { usd: 1 } });
+    return (await stage.client.outcome(task)).error?.code ?? (await stage.client.budgets.get(task))?.spent.usd;
+  };
+  expect(await spending(ask)).toBe('PRICE_UNKNOWN');
+  expect(await spending(() => RunnableLambda.from(ask).withConfig({ metadata }).invoke(null))).toBeCloseTo(0.6);
+});
+
+it('a stalled stream that its handler leaves unread is charged, and keeps no reservation', async () => {
+  code = async () => void (await completionWithRetry('endless/completions', true));
+  const task = await stage.client.submit('handler', {}, { budget: { tokens: 100_000 } });
+  const budget = await eventually(
+    () => stage.client.budgets.get(task),
+    (found) => (found?.spent.tokens ?? 0) > 0,
+  );
+  expect(budget?.reserved.tokens ?? 0).toBe(0);
 });
 
 it('a wrapped embedding model is charged only its estimate', async () => {

@@ -42,7 +42,7 @@ export const PriceUnknown = defineError(
   'PRICE_UNKNOWN',
   { status: 409, retryable: false },
   (model: string) =>
-    `The price of the model '${model}' is unknown, so its calls cannot be charged to a budget in usd. State it in USD per million tokens, with ai.model(model, { prices: { '${model}': { input: 1, output: 4 } } }). With LangChain, pass these prices to graphCapability() or MeteredEmbeddings, or in a chat model's metadata.muster_prices. For the model of MUSTER_LLM_URL, set MUSTER_LLM_PRICE=1/4 for its agent.`,
+    `The price of the model '${model}' is unknown, so its calls cannot be charged to a budget in usd. State it in USD per million tokens, with ai.model(model, { prices: { '${model}': { input: 1, output: 4 } } }). With LangChain, pass these prices to graphCapability() or MeteredEmbeddings, or in metadata.muster_prices of a chat model, or of a RunnableLambda around the call. For the model of MUSTER_LLM_URL, set MUSTER_LLM_PRICE=1/4 for its agent.`,
 );
 
 export const TierPriceUnknown = defineError(
