@@ -2,6 +2,7 @@
 
 import asyncio
 import functools
+import gc
 import operator
 import subprocess
 import sys
@@ -316,6 +317,23 @@ def test_nodes_finish_beside_a_spent_budget(muster_world: World, style: str, whe
         assert (muster_world.result(task), did) == ({"log": ["Hi", "Hi"]}, ["pay"])
 
 
+@pytest.mark.parametrize("code", ["BUDGET_SPENT", "BROKEN"])
+def test_nodes_that_fail_together_leave_no_unread_error_in_the_log(muster_world: World, caplog: Any, code: str) -> None:
+    have_begun = asyncio.Barrier(3)
+
+    async def calls(state: Any) -> None:
+        await have_begun.wait()
+        if code == "BUDGET_SPENT":
+            await Provider().ainvoke("Hello")
+        raise NonRetryable("It is broken.", code=code)
+
+    with deployed(parallel(first=calls, second=calls, third=calls)):
+        task = muster_world.client.submit("graph", {"log": []}, budget={"tokens": 1})
+        assert error_of(muster_world, task) == code
+    gc.collect()
+    assert "never retrieved" not in caplog.text
+
+
 def test_a_node_that_waits_in_ask_does_not_restart(muster_world: World) -> None:
     def asks(state: Any) -> Any:
         pay()
@@ -325,6 +343,29 @@ def test_a_node_that_waits_in_ask_does_not_restart(muster_world: World) -> None:
         task = muster_world.client.submit("graph", {"log": []})
         muster_world.until(lambda: muster_world.client.task(task)["status"] == "suspended")
         muster_world.fake("quote", 7)
+        assert (muster_world.result(task), did) == ({"log": [7]}, ["pay"])
+
+
+@pytest.mark.parametrize("is_nested", [False, True])
+@pytest.mark.parametrize("first", ["answer", "quote"])
+def test_a_question_is_shown_while_another_node_waits_in_ask(muster_world: World, first: str, is_nested: bool) -> None:
+    def asks(state: Any) -> Any:
+        return {"log": [ask_sync("quote", 1)]}
+
+    def confirms(state: Any) -> None:
+        interrupt("Pay?")
+        pay()
+
+    with deployed(parallel(asks=asks, confirms=parallel(inner=confirms) if is_nested else confirms)):
+        client = muster_world.client
+        task = client.submit("graph", {"log": []})
+        key = key_of(muster_world, "Pay?")
+        if first == "answer":
+            client.approve(task, key=key)
+        muster_world.fake("quote", 7)
+        if first == "quote":
+            muster_world.until(lambda: client.tasks(capability="quote", status="completed"))
+            client.approve(task, key=key)
         assert (muster_world.result(task), did) == ({"log": [7]}, ["pay"])
 
 
@@ -508,7 +549,7 @@ class Cashier(BaseChatModel):
 
     def _stream(self, messages: Any, *args: Any, **options: Any) -> Any:
         parts: Any = [{"id": "call_0", "name": "pay_to", "args": "{}", "index": 0}]
-        yield ChatGenerationChunk(message=AIMessageChunk("", tool_call_chunks=parts))
+        yield ChatGenerationChunk(message=AIMessageChunk(content="", tool_call_chunks=parts))
 
 
 @pytest.mark.parametrize("is_async", [False, True])

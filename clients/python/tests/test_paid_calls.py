@@ -35,6 +35,7 @@ from pydantic_ai.transcription import TestTranscriptionModel, TranscriptionResul
 from pydantic_ai.usage import RequestUsage
 
 from muster import Agent, Context, Flow, Retry, TaskFailed
+from muster.errors import BudgetSpent
 from muster.langgraph import MeteredEmbeddings
 from muster.pydantic_ai import MusterDurability
 from muster.testing import World
@@ -55,7 +56,7 @@ class Chat(BaseChatModel):
         return sent(ChatResult(generations=[ChatGeneration(message=AIMessage("Yes", usage_metadata=USED))]))
 
     def _stream(self, *args: Any, **options: Any) -> Iterator[ChatGenerationChunk]:
-        yield sent(ChatGenerationChunk(message=AIMessageChunk("Yes", usage_metadata=USED)))
+        yield sent(ChatGenerationChunk(message=AIMessageChunk(content="Yes", usage_metadata=USED)))
 
 
 class Text(LLM):
@@ -410,6 +411,20 @@ def test_a_batch_that_the_budget_has_split_is_submitted_to_its_end(muster_world:
     muster_world.start(worker)
     task = muster_world.client.submit("ask", budget={"tokens": 5000})
     assert (muster_world.result(task), muster_world.client.task(task)["cost"]["tokens"]) == (3, 1800)
+
+
+def test_a_batch_is_submitted_without_the_request_that_the_budget_has_refused(run: Any) -> None:
+    batching = BatchModelRequests(max_requests=2, max_wait=None, poll_interval=SOON)
+    model = Scripted(answer, model_name="gpt-5", settings={"max_tokens": 590})
+    batched = ai.Agent(model, name="batched", capabilities=[batching])
+
+    async def ask(_: Context) -> None:
+        with suppress(BudgetSpent):
+            await batched.run("word " * 5000)
+        await batched.run("Hi")
+
+    count, cost = run(ask, budget={"tokens": 1500})
+    assert (count, cost["tokens"]) == (1, 600)
 
 
 def test_a_batched_request_keeps_its_reservation_while_its_workflow_is_suspended(muster_world: World) -> None:

@@ -149,6 +149,16 @@ class Attempt:
         """Fails the attempt with an error that its handler cannot catch."""
         self.abort(Failed(error))
 
+    def has_ended_with(self, error: BaseException) -> bool:
+        """Whether the error only tells the code why the attempt was aborted."""
+        if not self.aborted.done() or self.aborted.cancelled():
+            return False
+        reason = self.aborted.result()
+        cause = reason.args[0] if isinstance(reason, Failed) else reason
+        # Each parallel branch that a budget has stopped has an error of its own.
+        is_alike = isinstance(error, MusterError) and isinstance(cause, MusterError) and error.code == cause.code
+        return error is reason or error is cause or is_alike or isinstance(error, Suspended)
+
     def lose(self) -> None:
         """Aborts an attempt that the API has already ended. May be called from any thread."""
         self.loop.call_soon_threadsafe(self.abort, self.lost())

@@ -16,14 +16,17 @@ _MAX_SPINS = 1000
 
 Callback = Callable[..., object]
 SetTimer = Callable[[float, Callback, tuple[Any, ...], contextvars.Context], Any]
+IsReported = Callable[[BaseException], bool]
+"""Whether an error is already the outcome of the code, so that asyncio need not log it if no code reads it."""
 
 
 class Observer:
     """Counts the callbacks of some code, and takes the place of the loop for its timers."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, set_timer: SetTimer) -> None:
+    def __init__(self, loop: asyncio.AbstractEventLoop, set_timer: SetTimer, is_reported: IsReported) -> None:
         self.loop = loop
         self.set_timer = set_timer
+        self.is_reported = is_reported
         self.scheduled = 0
         self.has_tasks = False
         """Whether the code has created an asyncio task."""
@@ -78,10 +81,17 @@ async def pause(seconds: float) -> None:
 
 class ObservedTask(asyncio.Task[Any]):
     _is_read = False
+    is_reported: IsReported | None = None
     parent: ObservedTask | None = None
     """The task that has created it, unless that is the handler's."""
     was_raced = False
     """Whether asyncio.wait() or shield() has stopped waiting for it. The caller may ignore it deliberately."""
+
+    def __del__(self) -> None:
+        error = getattr(self, "_exception", None)
+        if error is not None and self.is_reported is not None and self.is_reported(error):
+            super().exception()
+        super().__del__()
 
     @property
     def has_unread_error(self) -> bool:
@@ -142,6 +152,7 @@ def _wrap(loop: Any) -> None:
         try:
             if owner and loop.get_task_factory() is None:
                 task, parent = ObservedTask(coro, loop=loop, **options), asyncio.current_task(loop)
+                task.is_reported = owner.is_reported
                 task.parent = parent if isinstance(parent, ObservedTask) else None
                 return task
             return create(coro, **options)

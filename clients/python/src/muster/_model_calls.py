@@ -221,7 +221,7 @@ class ModelCall:
     async def begin_in_batch(self, lasting_key: str | None, flush: Callable[[], Awaitable[None]]) -> dict[str, Any]:
         """Like begin(). Returns the reservation for record(). With `lasting_key`, any attempt of the task may end it.
 
-        The requests in the way may be waiting for this one to fill their batch, so `flush` must submit them.
+        `flush` is called if this request waits or is refused, since others may be waiting for it to fill their batch.
         """
 
         async def on_wait() -> None:
@@ -234,7 +234,11 @@ class ModelCall:
         self._on_wait, self._lasting_key = on_wait, lasting_key
         lasts = present(outlasts_attempt=lasting_key and True)
         self._call.update(lasts)
-        await self.begin()
+        try:
+            await self.begin()
+        except Exception:
+            await flush()
+            raise
         return {"key": self._call["key"], **lasts}
 
     async def _reserve(self, others: Steps | GraphHalt | None, *, blocks_loop: bool = False) -> int | None:

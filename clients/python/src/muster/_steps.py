@@ -99,7 +99,7 @@ class Steps:
         """The context variables from before the code began."""
         # A reference cycle would slow down every short task. The context of a timer keeps this object alive.
         self.timers = EffectTimers(weakref.proxy(self)) if versions is None else Timers(self)
-        self.observer: Observer = Observer(attempt.loop, self.timers.add)
+        self.observer: Observer = Observer(attempt.loop, self.timers.add, attempt.has_ended_with)
         self._work = OpenWork()
         self._open: dict[str, Step] = {}
         self._changed: dict[str, None] = {}

@@ -70,6 +70,7 @@ class Observer(GraphCallbackHandler):
             self._run.output.end(run.node, counts=counts, may_wait=not run.blocks_loop)
             if isinstance(error, GraphInterrupt):
                 self._run.asks.on_question(run.node)
+                self._run.unshown.extend(error.args[0])
             elif isinstance(error, Exception) and not counts:
                 self._run.asks.on_failure(run.node)
         finally:

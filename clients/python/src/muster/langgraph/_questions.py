@@ -5,6 +5,7 @@ delivered only to the questions in the note 'questions', which is cleared before
 """
 
 import asyncio
+import contextvars
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from typing import Any
 
@@ -73,6 +74,17 @@ class Questions:
             self._log.warning(
                 "A question has changed, and is asked again: '%s'. If it recurs, %s.", key_of(question), advice
             )
+
+    def show(self, questions: Sequence[Interrupt]) -> bool:
+        """Opens the requests before the graph has stopped. answers() reads them. Returns whether any is new."""
+        count = len(self._steps.begun)
+        for question in questions:
+            names = (step.command["name"] for step in self._steps.open_steps)
+            # NodeInterrupt cannot receive an answer.
+            if question.id != Interrupt(None).id and not any(name.startswith(_position_of(question)) for name in names):
+                # The request stays open, and belongs to no node.
+                contextvars.Context().run(self._begin, question).cancel()
+        return len(self._steps.begun) > count
 
     async def on_failure(self, error: Exception, nodes: Sequence[FailedNode], deaths: Deaths) -> None:
         """An answer may have caused the error, unless that is an outage."""

@@ -2,6 +2,7 @@
 
 import asyncio
 import uuid
+from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass, field
@@ -84,6 +85,8 @@ class GraphRun:
         self.output = GraphOutput(self.attempt, emitted)
         self.asks = Asks(context._steps, saver)
         self.siblings = Siblings()
+        self.unshown: deque[Interrupt] = deque()
+        """The questions that nodes have asked in this invocation, which LangGraph reports only when all have ended."""
         self.tool_calls = ToolCalls(spec.values)
         self.limits = Limits()
         self.callers: Callers | None = None
@@ -127,12 +130,18 @@ class GraphRun:
         steps = self.context._steps
         questions = Questions(self.context, saver, self.spec.approval_timeout)
 
+        def show_questions() -> bool:
+            """A node may wait in ask() for days, and a person can answer the others meanwhile."""
+            asked = [self.unshown.popleft() for _ in range(len(self.unshown))]
+            later = saver.delivery.foreign | saver.delivery.changed if saver.delivery else set()
+            return questions.show([each for each in asked if each.id not in later])
+
         def is_working() -> bool:
             """A suspension frees the slot, so all running nodes must be waiting."""
             waits = [step.variables for step in steps.open_steps]
             if saver.is_busy or not (questions.is_waiting or self.runs.are_all_in(waits)):
                 return True
-            return self.siblings.stop_waiting()
+            return self.siblings.stop_waiting() or show_questions()
 
         steps.skip_replay(is_working, lambda: not questions.is_waiting)
         self.attempt.output.find_run = lambda: node.output if (node := self.runs.current_node) else None
@@ -162,6 +171,7 @@ class GraphRun:
                 raise
             finally:
                 input = None
+                self.unshown.clear()
             if not (asked := [each for each in asked if each.id not in delivery.foreign]):
                 return state
             if delivery.code:

@@ -9,13 +9,14 @@ import hashlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
+from datetime import timedelta
 from typing import Any
 
 from pydantic_ai import EmbeddingModel, ImageGenerationModel, TranscriptionModel, direct
 from pydantic_ai.exceptions import AgentRunError
 from pydantic_ai.messages import ModelResponse
 from pydantic_ai.models import Model, ModelRequestParameters
-from pydantic_ai.models._batch_model import BatchedModel, BatchPool, _pending_ticket
+from pydantic_ai.models._batch_model import BatchedModel, _pending_ticket
 from pydantic_ai.models.batch import BatchRequest, BatchResult
 from pydantic_ai.models.decision import DecisionModel
 from pydantic_ai.models.fallback import FallbackModel
@@ -33,8 +34,8 @@ from ._metered import Metered, on_loop_of, stated_prices, tries, usage_of
 
 _RESERVATION = "muster_reservation"
 """In the details of a response whose batch is pending."""
-_FLUSH_DELAY = 0.5
-"""In seconds. Requests that the budget admits together share a batch."""
+_SPLIT_WAIT = timedelta(seconds=1)
+"""The `max_wait` of a pool without one, once a budget has kept a request out of it. Its batches may then never fill."""
 
 
 def _call(attempt: Attempt, model: Any, prompt: Prompt) -> ModelCall:
@@ -171,11 +172,10 @@ async def _metered_in_batch(
     )
     call = _call(attempt, model, _batch_prompt(model, request))
     is_poll = _pending_ticket(messages[-1]) is not None
-    loop, has_waited = asyncio.get_running_loop(), False
+    loop = asyncio.get_running_loop()
 
     async def flush() -> None:
-        nonlocal has_waited
-        has_waited = True
+        model.pool.max_wait = model.pool.max_wait or _SPLIT_WAIT
         # The pool has a queue for each loop, and this runs on that of the attempt.
         await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(model.pool.flush(), loop))
 
@@ -183,8 +183,6 @@ async def _metered_in_batch(
         reservation = messages[-1].provider_details.get(_RESERVATION)
     else:
         reservation = await on_loop_of(attempt, call.begin_in_batch(_lasting_key(attempt), flush))
-    # The requests that would have filled its batch have been submitted without it.
-    flushing = asyncio.create_task(_keep_flushing(model.pool)) if has_waited else None
     try:
         with charged():
             response = await send()
@@ -193,20 +191,10 @@ async def _metered_in_batch(
         if not is_poll or isinstance(error, Exception):
             await on_loop_of(attempt, call.record(None, reservation))
         raise
-    finally:
-        if flushing is not None:
-            flushing.cancel()
     if _pending_ticket(response) is None:
         await on_loop_of(attempt, call.record(replace(usage_of(response), tier="batch"), reservation))
         return response
     return replace(response, provider_details={**(response.provider_details or {}), _RESERVATION: reservation})
-
-
-async def _keep_flushing(pool: BatchPool) -> None:
-    """A request joins the queue only once it is encoded, which may involve downloads."""
-    while True:
-        await asyncio.sleep(_FLUSH_DELAY)
-        await pool.flush()
 
 
 def _lasting_key(attempt: Attempt) -> str | None:
