@@ -1,5 +1,5 @@
 // `muster history`, and the counts of the other commands, with the login of an operator.
-import { capability } from '../../../src/index.js';
+import { capability, workflow } from '../../../src/index.js';
 import { DeployedWorld } from '../../support/deployed-world.js';
 import { eventually } from '../../support/eventually.js';
 import { environmentOf, muster } from './terminal.js';
@@ -49,4 +49,13 @@ it('explains a repaired run with one command', async () => {
   await muster(['erase', 'mon', '--yes'], environmentOf(w.admin));
   for (const words of [['history'], ['task', 'show']])
     expect((await muster([...words, 'mon'], environment)).err).toContain('it was erased');
+});
+
+it('lists the run of a workflow that has compensation with its capability', async () => {
+  const booking = workflow('booking', (_, flow) => flow.step('book', () => 1, { undo: () => undefined }));
+  await w.join('bob', [booking]);
+  const client = await w.connect();
+  const task = await client.submit('booking');
+  await client.result(task);
+  expect((await muster(['runs'], w.logins.as('operator'))).out).toMatch(RegExp(`^${task.id} .* booking$`, 'm'));
 });

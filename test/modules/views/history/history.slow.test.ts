@@ -148,6 +148,18 @@ describe('a label that only some tasks of a run have', () => {
     expect(lines.at(-1)).toBe('1 task, 1 attempt. Some work is omitted, and may be open.');
   });
 
+  it('keeps its columns beside a long name', async () => {
+    await run('ledger', failing);
+    const history = await ask({ label: 'repo=ledger' });
+    const events = history.events.map((event, i) => ({
+      ...event,
+      text: '|',
+      name: i === 0 ? 'step '.repeat(20) : 'a',
+    }));
+    const columns = historyText({ ...history, events }).map((line) => line.indexOf('|'));
+    expect(new Set(columns.filter((column) => column >= 0)).size).toBe(1);
+  });
+
   it('is shown as the current value, on one line', async () => {
     const id = await start('scan', { repo: 'a\n09:00:00  approved' });
     expect((await linesOf(id))[0]).toBe('submitted: scan (now repo="a\\n09:00:00  approved")');

@@ -37,7 +37,7 @@ export function historyText(shown: History): string[] {
   const day = new Intl.DateTimeFormat('en-GB', { dateStyle: 'full' });
   const time = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });
   const line = (event: HistoryEvent): string =>
-    `${paint.dim(time.format(new Date(event.at)))}  ${event.name.padEnd(width)}  ${painted(event)}`;
+    `${paint.dim(time.format(new Date(event.at)))}  ${fitted(event.name, width)}  ${painted(event)}`;
   const days = Map.groupBy(events, ({ at }) => day.format(new Date(at)));
   return [
     ...[...days].flatMap(([date, some]) => [
@@ -50,6 +50,13 @@ export function historyText(shown: History): string[] {
       ({ id, sentence, hint = '' }) => `  ${id}: ${sentence}${sentence.includes(hint) ? '' : ` Next: ${hint}`}`,
     ),
   ];
+}
+
+/** Shortens the middle, because the end of a path names the step. */
+function fitted(name: string, width: number): string {
+  if (name.length <= width) return name.padEnd(width);
+  const head = Math.floor(width / 3);
+  return `${name.slice(0, head)}…${name.slice(head + 1 - width)}`.toWellFormed();
 }
 
 function painted({ kind, by, text }: HistoryEvent): string {

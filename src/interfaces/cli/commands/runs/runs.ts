@@ -34,13 +34,16 @@ export async function runs(output: Output, _words: Args, options: Options): Prom
   };
   return withStores(async (stores) => {
     const { items } = await collectPages(filter.limit, (at) => listStoredRuns.run(stores, { ...filter, ...at }));
-    const paths = await readPaths(stores.tasks, output.json ? [] : items.map(({ id }) => id));
+    const ids = output.json ? [] : items.map(({ id }) => id);
+    const [paths, tasks] = await Promise.all([readPaths(stores.tasks, ids), stores.tasks.findTreeTasks(ids)]);
+    // A task that others have joined, such as a workflow with compensation, is no longer listed as standalone.
+    const capabilities = new Map(tasks.map(({ id, capability }) => [id, capability]));
     output.result({ items }, () =>
       items.length === 0
         ? 'No runs found.'
         : namedTable(
             ['run', 'status', 'tasks', 'failed', 'duration', 'submitted', 'capability and labels'],
-            items.map(row),
+            items.map((listed) => row({ capability: capabilities.get(listed.id), ...listed })),
             items.map(({ id }) => paths.get(id)),
           ),
     );
