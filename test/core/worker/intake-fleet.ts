@@ -60,7 +60,7 @@ export class Fleet {
   responseMs = 0;
   running = 0;
   losesAssignments = false;
-  /** Assigned tasks arrive together with the next notice, as when an agent reads both from its connection at once. */
+  /** Assigned tasks arrive together with the next notice, as when an agent gets both in one read of its connection. */
   delaysAssignments = false;
   readonly #onMissed: (() => void)[] = [];
   readonly #capabilities: number;

@@ -26,6 +26,8 @@ it.each([
   await offer(pay);
   expect(await outcome(id)).toMatchObject(INTERRUPTED);
   expect(transfer).toHaveBeenCalledTimes(1);
+  await world.advance(5000);
+  expect((await world.until(world.client.deadLetters.list({}))).items).toMatchObject([{ task: id, attempts: 1 }]);
   await replay(id);
   expect(await result(id)).toBe('paid');
 });

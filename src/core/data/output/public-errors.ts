@@ -1,4 +1,4 @@
-// What somebody outside the fleet learns of an error or a step. A message may quote a query, a host or another customer's
+// What a reader outside the fleet learns of an error or a step. A message may quote a query, a host or another customer's
 // data, and a step may hold the answer of a model before the code has checked or masked it.
 //
 // Invariant: an outsider gets the code of an error, and its message only if the code or the message is meant for callers.

@@ -259,6 +259,22 @@ it("a handler's submissions count towards its root, even in another partition", 
   expect(codes).toEqual(['TOO_MANY_DESCENDANTS']);
 });
 
+it('a handler that waits for a task in another partition runs once', async () => {
+  const later = capability('later').handle(() => 'done');
+  let runs = 0;
+  const waiter = capability('waiter').handle(async (_, context) => {
+    if (partitionOf(context.id) === 0) return null;
+    runs += 1;
+    // An idempotency key places a task in the first partition. The delay outlasts one poll.
+    const task = await w.client.submit('later', {}, { idempotencyKey: 'later', delayMs: 7000 });
+    return context.result(task.id);
+  });
+  await w.join('ann', [later, waiter]);
+  let result: unknown = null;
+  while (result === null) result = await w.client.result(await w.client.submit('waiter'));
+  expect([result, runs]).toEqual(['done', 1]);
+});
+
 it("another agent takes over a killed agent's tasks in every partition", async () => {
   const ann = await w.spawnAgent('ann', { options: { concurrency: 100 } });
   const ids = await everywhere('work', step({ untilStopped: true, say: 'done' }));
