@@ -39,7 +39,8 @@ const PACKAGES = [
   ['lru-cache'],
 ];
 const REQUIRE_PACKAGE = /\brequire\(["']([^."'][^"']*)["']\)/g;
-const HAS_SCHEMAS = /\brequire\("#zod"\)|\.shape\b/;
+/** An action that performs an operation would otherwise build its schemas when another action of its module runs. */
+const HAS_SCHEMAS = /\brequire\("#zod"\)|\.shape\b|\.performs\)\(/;
 const PARAMETERS = 'exports, loadModule, require, packFolder, deferProperty';
 const FORMAT = {
   target: 'node26',

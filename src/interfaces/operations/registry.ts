@@ -178,7 +178,7 @@ const withoutSchemas = (agent: AgentRecord): AgentRecord => ({
   capabilities: agent.capabilities.map(({ result: _, ...capability }) => ({ ...capability, parameters: {} })),
 });
 
-const showAgent = storeQuery({
+export const showAgent = storeQuery({
   id: 'showAgent',
   path: 'GET /agents/{agent_id}',
   command: 'agent show',

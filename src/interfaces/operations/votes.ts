@@ -67,7 +67,7 @@ export const listVotes = storeQuery({
   },
 });
 
-const waitingVotes = operation({
+export const waitingVotes = operation({
   id: 'waitingVotes',
   path: 'GET /api/v1/collaboration/waiting-votes',
   command: 'vote waiting',

@@ -6,7 +6,13 @@ export type Options = Readonly<Record<string, string | boolean | string[] | unde
 /** The arguments of a command, in order. */
 export type Args = readonly (string | undefined)[];
 /** Runs a command. Resolves to the exit code, or to nothing if that is 0. */
-export type Action = (output: Output, words: Args, options: Options) => Promise<number | undefined> | Promise<void>;
+export type Action = (
+  output: Output,
+  words: Args,
+  options: Options,
+  command: Command,
+) => Promise<number | undefined> | Promise<void>;
+type Actions<Name extends string> = () => Promise<Readonly<Record<NoInfer<Name>, Action>>>;
 
 export class Command extends BaseCommand {
   declare readonly commands: readonly Command[];
@@ -14,6 +20,8 @@ export class Command extends BaseCommand {
 
   /** On the program: the exit code of the command that ran. */
   exitCode = 0;
+  /** The action that printsWith() has named. */
+  loadPrinter: (() => Promise<Action>) | undefined;
 
   override createCommand(name?: string): Command {
     return new Command(name);
@@ -26,12 +34,23 @@ export class Command extends BaseCommand {
   }
 
   /** Adds --json, and the action that a module exports as `name`. The module is loaded lazily, which keeps startup fast. */
-  runs<Name extends string>(load: () => Promise<Readonly<Record<NoInfer<Name>, Action>>>, name: Name): this {
+  runs<Name extends string>(load: Actions<Name>, name: Name): this {
+    return this.runsLoaded(async () => (await load())[name]);
+  }
+
+  /** Like runs(), for a command whose description, arguments and options are generated from its operation. */
+  printsWith<Name extends string>(load: Actions<Name>, name: Name): this {
+    this.loadPrinter = async () => (await load())[name];
+    return this;
+  }
+
+  runsLoaded(load: () => Promise<Action>): this {
     this.option('--json', 'print JSON: one document, or one per line for streams');
     return this.action(async () => {
       const options = this.optsWithGlobals<Options>();
-      const action = (await load())[name];
-      rootOf(this).exitCode = (await action(new Output(options.json === true), this.processedArgs, options)) ?? 0;
+      const action = await load();
+      const output = new Output(options.json === true);
+      rootOf(this).exitCode = (await action(output, this.processedArgs, options, this)) ?? 0;
     });
   }
 }
@@ -60,4 +79,11 @@ export function optional<T>(
 ): T | undefined {
   const typed = text(options, option);
   return typed === undefined ? undefined : parse(typed, flagOf(option));
+}
+
+/** Converts the description of an operation or schema to the style of `--help`: lowercase, and without a full stop. */
+export function toHelpPhrase(sentence: string): string {
+  const text = sentence.replace(/\.$/, '');
+  // Words in capitals, such as P0 or JSON, stay as they are.
+  return /^[A-Z][a-z]|^A /.test(text) ? text.charAt(0).toLowerCase() + text.slice(1) : text;
 }

@@ -1,9 +1,8 @@
-// Generates commands from the operations in src/interfaces/operations/catalog.ts. If a command is defined in commands/, its
-// operation supplies only a missing description.
+// Generates commands from the operations in src/interfaces/operations/catalog.ts. A command that commands/ defines
+// with runs() keeps its own arguments and options, and its operation supplies only a missing description.
 import { FEATURES, operationsOf } from '../../operations/catalog.js';
 import type { Operation, StoreQuery } from '../../operations/operation.js';
-import type { Command } from './command.js';
-import { toHelpPhrase } from './help-phrase.js';
+import { type Command, toHelpPhrase } from './command.js';
 
 /** If `words`, the command line, is given, only the operations that it may need are loaded, which is faster. */
 export function registerOperationCommands(program: Command, words?: readonly string[]): void {
@@ -34,8 +33,8 @@ function register(group: Command, operation: Operation | StoreQuery): void {
   const [first, second] = operation.command?.split(' ') ?? [];
   if (first !== group.name() || second === undefined) return;
   const known = findCommand(group, second);
-  if (known === undefined) {
+  if (known === undefined || known.loadPrinter !== undefined) {
     const { defineOperation } = require('./operation-command.js') as typeof import('./operation-command.js');
-    defineOperation(group.command(second), operation);
+    defineOperation(known ?? group.command(second), operation);
   } else if (known.description() === '') known.description(toHelpPhrase(operation.summary));
 }

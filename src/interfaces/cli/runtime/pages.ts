@@ -1,11 +1,6 @@
 // Reads the paged lists of operations for commands, which print one list.
 import type { Page } from '../../../base/paging.js';
-import { readCount } from '../input/option-values.js';
 import type { Output } from '../output/output.js';
-import { type Options, text } from '../program/command.js';
-
-/** For a list that its operation reads whole, and pages in memory. */
-export const WHOLE_LIST = { limit: Number.POSITIVE_INFINITY };
 
 /** Reads up to `limit` items. A page may end early, for example if few items match. */
 export async function collectPages<T>(
@@ -21,12 +16,6 @@ export async function collectPages<T>(
   } while (cursor !== undefined && items.length < limit);
   return cursor === undefined ? { items } : { items, next: cursor };
 }
-
-/** The options --limit and --cursor. */
-export const readPage = (options: Options, max: number) => ({
-  limit: readCount(text(options, 'limit') ?? '50', '--limit', max),
-  cursor: text(options, 'cursor'),
-});
 
 export function noteMore(output: Output, next: string | undefined): void {
   if (next !== undefined && !output.json) output.note(`There may be more: --cursor ${next}`);

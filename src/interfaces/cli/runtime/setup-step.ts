@@ -7,8 +7,8 @@ import { waitsToStart } from './retry-while-unreachable.js';
 /** `action` must be safe to repeat. */
 export const setupStep =
   (action: Action): Action =>
-  (output, words, options) => {
+  (output, words, options, command) => {
     output.belongsToLog();
-    const run = async () => (await action(output, words, options)) ?? undefined;
+    const run = async () => (await action(output, words, options, command)) ?? undefined;
     return waitsToStart() ? waitToStart({ config: loadConfig(), component: 'setup', metricsPort: 0 }, run) : run();
   };

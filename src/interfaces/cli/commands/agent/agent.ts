@@ -3,16 +3,16 @@
 import { formatDuration } from '../../../../base/time/duration.js';
 import { PROTOCOLS } from '../../../../core/ports/exposure/contract.js';
 import { type AgentRecord, busySlots } from '../../../../core/registry/contract.js';
-import { AgentNotFound } from '../../../../core/registry/errors.js';
 import { matchAgents } from '../../../../core/registry/search.js';
 import { shownStatus } from '../../../../core/registry/stalls.js';
 import { stuckText } from '../../../../core/registry/stuck-slots.js';
 import { exposedAs } from '../../../../modules/tenancy/exposure/rules.js';
 import { msSince } from '../../../../modules/views/why/rules/snapshot.js';
-import { drainAgent, undrainAgent } from '../../../operations/registry.js';
+import { drainAgent, showAgent, undrainAgent } from '../../../operations/registry.js';
 import { readName } from '../../input/option-values.js';
 import { type Output, paint, painted, pairs, table } from '../../output/output.js';
 import { type Args, type Options, text } from '../../program/command.js';
+import { performs } from '../../program/performs.js';
 import { invoke } from '../../runtime/caller.js';
 import { withStores } from '../../runtime/connections.js';
 
@@ -56,14 +56,7 @@ function row(agent: AgentRecord, nowMs: number): string[] {
   ];
 }
 
-export async function agentShow(output: Output, [word]: Args): Promise<void> {
-  const id = readName(word ?? '', 'The agent id');
-  return withStores(async ({ agents }) => {
-    const agent = (await agents.all()).find((record) => record.agent_id === id);
-    if (agent === undefined) throw AgentNotFound(id);
-    output.result(agent, () => agentText(agent));
-  });
-}
+export const agentShow = performs(showAgent, ({ output, answer }) => output.result(answer, () => agentText(answer)));
 
 function agentText(agent: AgentRecord): string[] {
   return [

@@ -1,17 +1,11 @@
 // `muster autonomy`: the share of tasks and runs that finished without human intervention.
+
 import type { Autonomy, AutonomySeries } from '../../../../modules/automation/autonomy/contract.js';
 import { showAutonomy } from '../../../operations/autonomy.js';
-import { checked } from '../../../operations/operation.js';
-import { type Output, table } from '../../output/output.js';
-import { type Args, type Options, text } from '../../program/command.js';
-import { invoke } from '../../runtime/caller.js';
+import { table } from '../../output/output.js';
+import { performs } from '../../program/performs.js';
 
-export async function autonomy(output: Output, _words: Args, options: Options): Promise<void> {
-  const days = text(options, 'days');
-  const given = checked(showAutonomy, days === undefined ? {} : { days }, 'The input');
-  const seen = await invoke(showAutonomy, given);
-  output.result(seen, () => linesOf(seen));
-}
+export const autonomy = performs(showAutonomy, ({ output, answer }) => output.result(answer, () => linesOf(answer)));
 
 function linesOf({ target, tasks, runs, capabilities, workflows }: Autonomy): string | string[] {
   if (tasks.ended + runs.ended === 0) return 'No tasks finished in this period, or no API was running to count them.';

@@ -1,7 +1,6 @@
 // `muster breaker list|show|open|close`: inspects the fleet's circuit breakers, and opens or closes them manually.
 
 import { describeError } from '../../../../base/errors/describe.js';
-import { InvalidInput } from '../../../../base/errors/errors.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { breakerName } from '../../../../core/policies/breakers/contract.js';
 import { BreakerNotFound } from '../../../../core/policies/breakers/errors.js';
@@ -10,13 +9,13 @@ import type { BreakerChange, BreakerState } from '../../../../core/policies/brea
 import { triedIn } from '../../../../core/policies/breakers/rules.js';
 import { closeBreaker, openBreaker } from '../../../operations/breakers.js';
 import { perform } from '../../../operations/operation.js';
-import { readAs, readDuration } from '../../input/option-values.js';
+import { readAs } from '../../input/option-values.js';
 import { type Output, painted, pairs, table } from '../../output/output.js';
-import { type Args, type Options, optional, text } from '../../program/command.js';
-import { cliCaller, invoke } from '../../runtime/caller.js';
+import type { Args, Command, Options } from '../../program/command.js';
+import { readGiven } from '../../program/operation-input.js';
+import { performs } from '../../program/performs.js';
+import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
-
-const MAX_REASON = 500;
 
 export async function breakerList(output: Output, _: Args, options: Options): Promise<void> {
   return withStores(async ({ breakers }) => {
@@ -82,32 +81,21 @@ export async function breakerShow(output: Output, [word]: Args): Promise<void> {
   });
 }
 
-export async function breakerOpen(output: Output, [word]: Args, options: Options): Promise<void> {
-  const name = readAs(breakerName, word ?? '', 'The breaker');
-  const reason = reasonOf(options);
-  const forMs = optional(options, 'for', (typed, flag) => Math.round(readDuration(typed, flag)));
-  const given = { breaker: name, reason, for_seconds: forMs === undefined ? undefined : forMs / 1000 };
-  const answer = await invoke(openBreaker, given);
-  const until = forMs === undefined ? `until 'muster breaker close ${name}'` : `for ${formatDuration(forMs)}`;
-  output.result(answer, () => `'${name}' is open ${until}: calls are blocked`);
-}
+export const breakerOpen = performs(openBreaker, ({ output, answer, given: { breaker, for_seconds: seconds } }) => {
+  const until =
+    seconds === undefined ? `until 'muster breaker close ${breaker}'` : `for ${formatDuration(seconds * 1000)}`;
+  output.result(answer, () => `'${breaker}' is open ${until}: calls are blocked`);
+});
 
-export async function breakerClose(output: Output, [word]: Args, options: Options): Promise<void> {
-  const name = readAs(breakerName, word ?? '', 'The breaker');
-  const reason = reasonOf(options);
+export async function breakerClose(output: Output, _: Args, __: Options, command: Command): Promise<void> {
+  const given = readGiven(command, closeBreaker);
+  const { breaker: name, reason } = given;
   return withClient(async (client) => {
     const caller = cliCaller(client);
-    const answer = await perform(closeBreaker, caller, { breaker: name, reason }, () =>
+    const answer = await perform(closeBreaker, caller, given, () =>
       close(client.instance, name, { by: caller.actor, reason }),
     );
     if (answer.changed === undefined) output.note(`'${name}' was already closed.`);
     output.result(toBreaker(answer), () => `'${name}' is closed: calls are allowed again`);
   });
-}
-
-function reasonOf(options: Options): string {
-  const reason = text(options, 'reason')?.trim() ?? '';
-  if (reason === '' || reason.length > MAX_REASON)
-    throw InvalidInput('--reason', `write 1 to ${MAX_REASON} characters; rejected callers see the reason`);
-  return reason;
 }

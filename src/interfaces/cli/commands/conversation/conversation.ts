@@ -1,19 +1,16 @@
 // `muster conversation list|show|delete`.
+
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { deleteConversation, listConversations, showConversation } from '../../../operations/conversations.js';
 import { checked } from '../../../operations/operation.js';
 import { requireYes } from '../../input/ask.js';
 import { type Output, table } from '../../output/output.js';
-import { type Args, type Options, text } from '../../program/command.js';
+import type { Args, Options } from '../../program/command.js';
+import { performs } from '../../program/performs.js';
 import { invoke } from '../../runtime/caller.js';
 import { transcriptLines } from './transcript.js';
 
-const picked = (options: Options, ...names: string[]) =>
-  Object.fromEntries(names.map((name) => [name, text(options, name)]));
-
-export async function conversationList(output: Output, _: Args, options: Options): Promise<void> {
-  const given = checked(listConversations, picked(options, 'chat', 'tenant', 'owner', 'cursor', 'limit'), 'The query');
-  const page = await invoke(listConversations, given);
+export const conversationList = performs(listConversations, ({ output, answer: page }) => {
   output.redactedResult(page, ({ items }) =>
     items.length === 0
       ? 'No conversations.'
@@ -31,15 +28,13 @@ export async function conversationList(output: Output, _: Args, options: Options
         ),
   );
   if (page.next !== undefined && !output.json) output.note(`There are more: --cursor ${page.next}`);
-}
+});
 
-export async function conversationShow(output: Output, [id]: Args, options: Options): Promise<void> {
-  const given = checked(showConversation, { id, ...picked(options, 'before', 'limit') }, 'The query');
-  const transcript = await invoke(showConversation, given);
+export const conversationShow = performs(showConversation, ({ output, answer: transcript }) => {
   output.redactedResult(transcript, transcriptLines);
   const first = transcript.items[0]?.number ?? 1;
   if (first > 1 && !output.json) output.note(`There are earlier turns: --before ${first}`);
-}
+});
 
 export async function conversationDelete(output: Output, [id]: Args, options: Options): Promise<void> {
   const given = checked(deleteConversation, { id }, 'The conversation');

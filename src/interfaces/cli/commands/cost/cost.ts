@@ -6,31 +6,26 @@ import type { CostReport } from '../../../../core/policies/costs/contract.js';
 import { costText, reportedOf, unitsOf } from '../../../../core/policies/costs/report.js';
 import { dayOf } from '../../../../core/policies/costs/rules.js';
 import { showCosts } from '../../../operations/costs.js';
-import { checked } from '../../../operations/operation.js';
 import { readDuration } from '../../input/option-values.js';
-import { type Output, paint, table } from '../../output/output.js';
-import { type Args, type Options, text } from '../../program/command.js';
-import { invoke } from '../../runtime/caller.js';
+import { paint, table } from '../../output/output.js';
+import { performs } from '../../program/performs.js';
 
-export async function cost(output: Output, _words: Args, options: Options): Promise<void> {
-  const { by, root, label, tenant, limit } = options;
-  const typed = { by, root, label, tenant, limit, from: readDay(options, 'from'), to: readDay(options, 'to') };
-  // Validate before connecting, so that invalid options fail immediately.
-  const query = checked(showCosts, typed, 'The input');
-  const report = await invoke(showCosts, query);
-  output.result(report, () => linesOf(report));
-  if (report.uncertain !== undefined) {
-    output.note(
-      `Another ${costText(report.uncertain)} may match the filter. Those days had too many label values to record them all.`,
-    );
-  }
-}
+export const cost = performs(
+  showCosts,
+  ({ output, answer: report }) => {
+    output.result(report, () => linesOf(report));
+    if (report.uncertain !== undefined) {
+      output.note(
+        `Another ${costText(report.uncertain)} may match the filter. Those days had too many label values to record them all.`,
+      );
+    }
+  },
+  { readers: { from: (day, flag) => ({ from: readDay(day, flag) }), to: (day, flag) => ({ to: readDay(day, flag) }) } },
+);
 
 /** Anything but a duration is passed through for the schema to check. */
-function readDay(options: Options, option: string): string | undefined {
-  const typed = text(options, option);
-  if (typed === undefined || !/^[\d.]+[a-z]/.test(typed)) return typed;
-  return dayOf(Math.max(0, systemClock.now() - readDuration(typed, `--${option}`)));
+function readDay(typed: string, flag: string): string {
+  return /^[\d.]+[a-z]/.test(typed) ? dayOf(Math.max(0, systemClock.now() - readDuration(typed, flag))) : typed;
 }
 
 function linesOf({ by, root, from, to, total, estimated, saved, items, rest, omitted }: CostReport): string | string[] {

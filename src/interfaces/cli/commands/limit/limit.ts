@@ -3,30 +3,17 @@
 import { formatDuration } from '../../../../base/time/duration.js';
 import type { Limit } from '../../../../core/policies/limits/contract.js';
 import { clearLimit, listLimits, pauseLimit, resumeLimit, setLimit, showLimit } from '../../../operations/limits.js';
-import { checked, perform } from '../../../operations/operation.js';
-import { asInteger, readDuration } from '../../input/option-values.js';
-import { type Output, paint, pairs, table } from '../../output/output.js';
-import { type Args, type Options, optional, text } from '../../program/command.js';
-import { cliCaller, invoke } from '../../runtime/caller.js';
-import { withClient } from '../../runtime/connections.js';
-import { WHOLE_LIST } from '../../runtime/pages.js';
+import { paint, pairs, table } from '../../output/output.js';
+import { performs } from '../../program/performs.js';
 
-export async function limitSet(output: Output, words: Args, options: Options): Promise<void> {
-  const [concurrency, burst] = [optional(options, 'concurrency', asInteger), optional(options, 'burst', asInteger)];
-  // Validate before connecting, so that invalid options fail immediately.
-  const given = checked(setLimit, { key: words[0], concurrency, rate: text(options, 'rate'), burst }, 'The limit');
-  const { key } = given;
-  return withClient(async (client) => {
-    const limit = await perform(setLimit, cliCaller(client), given);
-    output.result(limit, () => `${key}: ${terms(limit)}; ${limit.in_use} in use, ${limit.waiting} waiting`);
-    // At the other levels, the client has logged it.
-    const isQuiet = ['silent', 'error'].includes(client.instance.config.MUSTER_LOG_LEVEL);
-    if (limit.warning !== undefined && isQuiet) output.note(limit.warning);
-  });
-}
+export const limitSet = performs(setLimit, ({ output, answer: limit, client }) => {
+  output.result(limit, () => `${limit.key}: ${terms(limit)}; ${limit.in_use} in use, ${limit.waiting} waiting`);
+  // At the other levels, the client has logged it.
+  const isQuiet = ['silent', 'error'].includes(client.instance.config.MUSTER_LOG_LEVEL);
+  if (limit.warning !== undefined && isQuiet) output.note(limit.warning);
+});
 
-export async function limitList(output: Output): Promise<void> {
-  const { items: all } = await invoke(listLimits, WHOLE_LIST);
+export const limitList = performs(listLimits, ({ output, answer: { items: all } }) => {
   output.result(all, () =>
     all.length === 0
       ? "No limits; 'muster limit set' defines one."
@@ -45,12 +32,9 @@ export async function limitList(output: Output): Promise<void> {
           ]),
         ),
   );
-}
+});
 
-export async function limitShow(output: Output, words: Args): Promise<void> {
-  const given = checked(showLimit, { key: words[0] }, 'The limit');
-  const { key } = given;
-  const limit = await invoke(showLimit, given);
+export const limitShow = performs(showLimit, ({ output, answer: limit, given: { key } }) => {
   output.result(limit, () => [
     ...pairs([
       ['limit', paint.bold(key)],
@@ -73,25 +57,23 @@ export async function limitShow(output: Output, words: Args): Promise<void> {
           ]),
         )),
   ]);
-}
+});
 
-export async function limitClear(output: Output, words: Args): Promise<void> {
-  const given = checked(clearLimit, { key: words[0] }, 'The limit');
-  const { key } = given;
-  await invoke(clearLimit, given);
+export const limitClear = performs(clearLimit, ({ output, given: { key } }) => {
   output.result({ key, cleared: true }, () => `${key} cleared; managers will release all waiting tasks`);
-}
+});
 
-export async function limitPause(output: Output, [key, duration = '']: Args): Promise<void> {
-  const given = checked(pauseLimit, { key, for_seconds: readDuration(duration, 'The pause') / 1000 }, 'The pause');
-  const pause = await invoke(pauseLimit, given);
-  output.result(pause, () => `${key} paused for ${formatDuration(pause.paused_ms)}; running tasks continue`);
-}
+export const limitPause = performs(
+  pauseLimit,
+  ({ output, answer: pause, given: { key } }) => {
+    output.result(pause, () => `${key} paused for ${formatDuration(pause.paused_ms)}; running tasks continue`);
+  },
+  { readers: { duration: 'for' } },
+);
 
-export async function limitResume(output: Output, [key]: Args): Promise<void> {
-  const given = checked(resumeLimit, { key }, 'The limit');
-  output.result(await invoke(resumeLimit, given), () => `${key} is not paused`);
-}
+export const limitResume = performs(resumeLimit, ({ output, answer, given: { key } }) =>
+  output.result(answer, () => `${key} is not paused`),
+);
 
 function terms({ concurrency, rate, burst }: Limit): string {
   const parts = [

@@ -1,35 +1,33 @@
 // `muster lock list|show|free`: shows lock holders and waiters, and force-releases locks.
 
 import { InvalidInput } from '../../../../base/errors/errors.js';
-import { compact } from '../../../../base/objects.js';
 import type { Lock } from '../../../../core/policies/locks/contract.js';
 import { freeLock, freeLocksOf, listLocks, showLock } from '../../../operations/locks.js';
 import { checked } from '../../../operations/operation.js';
 import { type Output, paint, pairs, table } from '../../output/output.js';
 import { type Args, type Options, text } from '../../program/command.js';
+import { performs } from '../../program/performs.js';
 import { invoke } from '../../runtime/caller.js';
 
-export async function lockList(output: Output, _words: Args, options: Options): Promise<void> {
-  const [type, agent, task, limit] = ['type', 'agent', 'task', 'limit'].map((name) => text(options, name));
-  const filter = compact({ resource_type: type, agent, task, limit });
-  const given = checked(listLocks, filter, 'The filter');
-  const { items, next } = await invoke(listLocks, given);
-  output.result(items, () =>
-    items.length === 0
-      ? 'No locks are held.'
-      : table(
-          ['lock', 'mode', 'held by', 'since', 'waiting'],
-          items
-            .map((lock) => [lock.lock, lock.lock_mode, holdersOf(lock), lock.holders[0]?.since, lock.waiting])
-            .map((row) => row.map((cell) => String(cell ?? '-'))),
-        ),
-  );
-  if (next !== undefined && !output.json) output.note('There are more: raise --limit to list them.');
-}
+export const lockList = performs(
+  listLocks,
+  ({ output, answer: { items, next } }) => {
+    output.result(items, () =>
+      items.length === 0
+        ? 'No locks are held.'
+        : table(
+            ['lock', 'mode', 'held by', 'since', 'waiting'],
+            items
+              .map((lock) => [lock.lock, lock.lock_mode, holdersOf(lock), lock.holders[0]?.since, lock.waiting])
+              .map((row) => row.map((cell) => String(cell ?? '-'))),
+          ),
+    );
+    if (next !== undefined && !output.json) output.note('There are more: raise --limit to list them.');
+  },
+  { readers: { type: 'resource_type' } },
+);
 
-export async function lockShow(output: Output, [name]: Args): Promise<void> {
-  const given = checked(showLock, { lock: name }, 'The lock');
-  const lock = await invoke(showLock, given);
+export const lockShow = performs(showLock, ({ output, answer: lock }) => {
   output.result(lock, () => [
     ...pairs([
       ['lock', paint.bold(lock.lock)],
@@ -52,7 +50,7 @@ export async function lockShow(output: Output, [name]: Args): Promise<void> {
       ],
     ),
   ]);
-}
+});
 
 export async function lockFree(output: Output, [name]: Args, options: Options): Promise<void> {
   const [agent, task, reason] = ['agent', 'task', 'reason'].map((option) => text(options, option));

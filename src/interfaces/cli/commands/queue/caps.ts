@@ -3,27 +3,20 @@
 import { count } from '../../../../base/wording.js';
 import { describeTotals } from '../../../../core/policies/backlog/waitlist/store.js';
 import { readCaps, removeCap, setCap } from '../../../operations/caps.js';
-import { checked } from '../../../operations/operation.js';
-import { asInteger } from '../../input/option-values.js';
 import { type Output, table } from '../../output/output.js';
-import type { Args } from '../../program/command.js';
-import { invoke } from '../../runtime/caller.js';
+import { performs } from '../../program/performs.js';
 import { withStores } from '../../runtime/connections.js';
 
-export async function queueCap(output: Output, [name, max = '']: Args): Promise<void> {
-  const given = checked(setCap, { name, max: asInteger(max) }, 'The cap');
-  const cap = await invoke(setCap, given);
+export const queueCap = performs(setCap, ({ output, answer: cap }) => {
   output.result(
     cap,
     () => `${cap.name} refuses new work from ${count(cap.max, 'waiting task')}, and has ${cap.waiting} now`,
   );
-}
+});
 
-export async function queueUncap(output: Output, [name]: Args): Promise<void> {
-  const given = checked(removeCap, { name }, 'The cap');
-  const removed = await invoke(removeCap, given);
+export const queueUncap = performs(removeCap, ({ output, answer: removed, given: { name } }) => {
   output.result(removed, () => (removed.existed ? `${name} no longer has a cap` : `${name} had no cap`));
-}
+});
 
 export async function queueCaps(output: Output): Promise<void> {
   const caps = await withStores(({ tasks }) => readCaps(tasks));

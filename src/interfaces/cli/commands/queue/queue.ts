@@ -5,27 +5,19 @@ import { MAX_GROUPS } from '../../../../core/policies/backlog/groups.js';
 import { APPROXIMATE_COUNTS } from '../../../../core/policies/backlog/store.js';
 import type { QueueRow } from '../../../../core/tasks/views/queues.js';
 import { msSince } from '../../../../modules/views/why/rules/snapshot.js';
-import { checked } from '../../../operations/operation.js';
 import { listQueues, pauseQueue, resumeQueue } from '../../../operations/queues.js';
-import { readName } from '../../input/option-values.js';
 import { andLimited } from '../../output/limited.js';
 import { type Output, painted, table } from '../../output/output.js';
-import { type Args, type Options, text } from '../../program/command.js';
-import { cliCaller, invoke } from '../../runtime/caller.js';
-import { withClient } from '../../runtime/connections.js';
-import { WHOLE_LIST } from '../../runtime/pages.js';
+import { performs } from '../../program/performs.js';
 
-export async function queueList(output: Output): Promise<void> {
-  return withClient(async (client) => {
-    const listed = listQueues.run(cliCaller(client), WHOLE_LIST);
-    const [{ items: rows }, nowMs] = await Promise.all([listed, client.instance.ports.schedules.now()]);
-    output.result(rows, () =>
-      rows.length === 0
-        ? 'There are no queues: no agent has joined yet, and no tasks are waiting.'
-        : queueText(rows, nowMs),
-    );
-  });
-}
+export const queueList = performs(listQueues, async ({ output, answer: { items: rows }, client }) => {
+  const nowMs = await client.instance.ports.schedules.now();
+  output.result(rows, () =>
+    rows.length === 0
+      ? 'There are no queues: no agent has joined yet, and no tasks are waiting.'
+      : queueText(rows, nowMs),
+  );
+});
 
 function queueText(rows: readonly QueueRow[], nowMs: number): string[] {
   const lines = rows.flatMap(({ capability, paused, pause, agents, classes }) =>
@@ -54,14 +46,9 @@ function pauseText({ by, reason, since }: NonNullable<QueueRow['pause']>, nowMs:
   return `${by === undefined ? '' : ` by ${by}${ago}`}${reason === undefined ? '' : `: ${reason}`}`;
 }
 
-export async function queuePause(output: Output, [word = '']: Args, options: Options): Promise<void> {
-  const typed = { capability: readName(word, 'The capability'), reason: text(options, 'reason') };
-  printPause(output, await invoke(pauseQueue, checked(pauseQueue, typed, 'The input')));
-}
+export const queuePause = performs(pauseQueue, ({ output, answer }) => printPause(output, answer));
 
-export async function queueResume(output: Output, [word = '']: Args): Promise<void> {
-  printPause(output, await invoke(resumeQueue, { capability: readName(word, 'The capability') }));
-}
+export const queueResume = performs(resumeQueue, ({ output, answer }) => printPause(output, answer));
 
 function printPause(output: Output, { capability, paused, agents }: Awaited<ReturnType<typeof pauseQueue.run>>): void {
   if (agents === 0) output.note(`No agent offers '${capability}' now. This applies to agents that join later.`);

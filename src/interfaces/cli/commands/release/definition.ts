@@ -10,8 +10,8 @@ export function registerReleases(program: Command): void {
       '--capability <name>',
       'only the service that offers this capability (default: all services)',
     );
-  release.command('list').runs(module, 'releaseList');
-  named('show').runs(module, 'releaseShow');
+  release.command('list').printsWith(module, 'releaseList');
+  release.command('show').printsWith(module, 'releaseShow');
   scoped('promote')
     .option('--percent <number>', 'its share of new work: 1 to 99 for a canary, or 0 to hold it back (default: 100)')
     .option('--max-extra-failures <points>', 'roll the canary back if it fails more often, by more percentage points')

@@ -1,4 +1,5 @@
 // `muster release list|show|promote|rollback|move`.
+
 import type { Client } from '../../../../app/client/client.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import { formatDuration } from '../../../../base/time/duration.js';
@@ -15,7 +16,7 @@ import {
   stayGroups,
 } from '../../../../modules/automation/releases/text.js';
 import { durationSince } from '../../../../modules/views/why/rules/snapshot.js';
-import { checked, perform } from '../../../operations/operation.js';
+import { perform } from '../../../operations/operation.js';
 import {
   listReleases,
   moveRelease,
@@ -23,40 +24,37 @@ import {
   rollBackRelease,
   showRelease,
 } from '../../../operations/releases.js';
-import { asNumber } from '../../input/option-values.js';
 import { type Output, pairs, table } from '../../output/output.js';
-import { type Args, type Options, optional, text } from '../../program/command.js';
+import { type Args, type Command, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
-import { cliCaller, invoke } from '../../runtime/caller.js';
-import { withClient, withStores } from '../../runtime/connections.js';
+import { NO_FIELD, readGiven } from '../../program/operation-input.js';
+import { performs } from '../../program/performs.js';
+import { cliCaller } from '../../runtime/caller.js';
+import { withClient } from '../../runtime/connections.js';
 import { findFile } from '../agent/find-file.js';
 
 const MAX_GROUPS = 20;
 
-export function releaseList(output: Output): Promise<void> {
-  return withStores(async (stores) => {
-    const [answer, nowMs] = await Promise.all([listReleases.run(stores, {}), stores.now()]);
-    const rows = answer.items
-      .flatMap(rowsOf)
-      .map((each) => [
-        each.label,
-        each.status,
-        String(each.agents),
-        String(each.pinned),
-        `${durationSince(each.first_seen_at, nowMs)} ago`,
-        releaseText(each),
-      ]);
-    output.result(answer, () =>
-      rows.length === 0
-        ? 'There are no releases. Start an agent with MUSTER_RELEASE, such as its commit.'
-        : table(['release', 'status', 'agents', 'pinned tasks', 'first seen', ''], rows),
-    );
-  });
-}
+export const releaseList = performs(listReleases, async ({ output, answer, stores }) => {
+  const nowMs = await stores.now();
+  const rows = answer.items
+    .flatMap(rowsOf)
+    .map((each) => [
+      each.label,
+      each.status,
+      String(each.agents),
+      String(each.pinned),
+      `${durationSince(each.first_seen_at, nowMs)} ago`,
+      releaseText(each),
+    ]);
+  output.result(answer, () =>
+    rows.length === 0
+      ? 'There are no releases. Start an agent with MUSTER_RELEASE, such as its commit.'
+      : table(['release', 'status', 'agents', 'pinned tasks', 'first seen', ''], rows),
+  );
+});
 
-export async function releaseShow(output: Output, [release]: Args): Promise<void> {
-  const given = checked(showRelease, { release }, 'The release');
-  const shown = await invoke(showRelease, given);
+export const releaseShow = performs(showRelease, ({ output, answer: shown }) => {
   const limits = Object.entries(shown.rollback_if ?? {}).map(
     ([name, value]) => `${name.replaceAll('_', ' ')} ${value}`,
   );
@@ -73,7 +71,7 @@ export async function releaseShow(output: Output, [release]: Args): Promise<void
       ? ['', ...comparisonLines(shown.name, shown.comparisons)]
       : []),
   ]);
-}
+});
 
 function comparisonLines(name: string, comparisons: readonly Comparison[]): readonly string[] {
   if (comparisons.length === 0) return ['No request has finished since the canary began.'];
@@ -94,31 +92,18 @@ function comparisonLines(name: string, comparisons: readonly Comparison[]): read
   );
 }
 
-export async function releasePromote(output: Output, [release]: Args, options: Options): Promise<void> {
-  const number = (option: string) => optional(options, option, asNumber);
-  const rule = {
-    max_extra_failures: number('maxExtraFailures'),
-    max_duration_ratio: number('maxDurationRatio'),
-    max_cost_ratio: number('maxCostRatio'),
-    min_requests: number('minRequests'),
-  };
-  const hasRule = Object.values(rule).some((value) => value !== undefined);
-  const share = { release, capability: text(options, 'capability'), percent: number('percent') };
-  const given = checked(promoteRelease, { ...share, ...(hasRule && { rollback_if: rule }) }, 'The promotion');
-  report(output, await invoke(promoteRelease, given));
-}
+export const releasePromote = performs(promoteRelease, ({ output, answer }) => report(output, answer), {
+  readers: {
+    maxExtraFailures: 'rollback_if.max_extra_failures',
+    maxDurationRatio: 'rollback_if.max_duration_ratio',
+    maxCostRatio: 'rollback_if.max_cost_ratio',
+    minRequests: 'rollback_if.min_requests',
+  },
+});
 
-export function releaseRollback(output: Output, [release]: Args, options: Options): Promise<void> {
-  const given = checked(
-    rollBackRelease,
-    { release, capability: text(options, 'capability'), reason: text(options, 'reason') },
-    'The rollback',
-  );
-  return withClient(async (client) => {
-    const rolledBack = await perform(rollBackRelease, cliCaller(client), given);
-    report(output, rolledBack, replacementsOf(await client.releases.list(), rolledBack));
-  });
-}
+export const releaseRollback = performs(rollBackRelease, async ({ output, answer, client }) =>
+  report(output, answer, replacementsOf(await client.releases.list(), answer)),
+);
 
 function report(output: Output, release: Release, replacements: readonly Release[] = []): void {
   const { name, status, percent, pinned } = release;
@@ -134,15 +119,8 @@ function report(output: Output, release: Release, replacements: readonly Release
     );
 }
 
-export function releaseMove(output: Output, [word]: Args, options: Options): Promise<number> {
-  const typed = {
-    release: word,
-    to: text(options, 'to'),
-    ids: options.id,
-    force: text(options, 'force'),
-    dry_run: options.dryRun,
-  };
-  const given = checked(moveRelease, typed, 'The move');
+export function releaseMove(output: Output, _: Args, options: Options, command: Command): Promise<number> {
+  const given = readGiven(command, moveRelease, { id: 'ids', code: NO_FIELD, python: NO_FIELD });
   const code = text(options, 'code');
   if (code !== undefined && (given.to === undefined || !code.endsWith('.py')))
     throw InvalidInput(

@@ -31,16 +31,14 @@ import { readRootOptions } from '../../input/root-options.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, paint, painted, pairs, table } from '../../output/output.js';
 import { type Args, type Options, optional, text } from '../../program/command.js';
-import { cliCaller, invoke } from '../../runtime/caller.js';
+import { performs } from '../../program/performs.js';
+import { cliCaller } from '../../runtime/caller.js';
 import { withClient } from '../../runtime/connections.js';
-import { WHOLE_LIST } from '../../runtime/pages.js';
 import { checkStart } from '../../runtime/starting.js';
 
-const nameOf = ([word]: Args): string => readName(word ?? '', 'The schedule');
-
-export async function scheduleAdd(output: Output, words: Args, options: Options): Promise<void> {
+export async function scheduleAdd(output: Output, [name = '']: Args, options: Options): Promise<void> {
   // Validate before connecting, so that invalid options fail immediately.
-  const spec = readSchedule(nameOf(words), options);
+  const spec = readSchedule(readName(name, 'The schedule'), options);
   return withClient(async (client) => {
     await checkStart(options, client);
     const added = await perform(options.replace === true ? putSchedule : addSchedule, cliCaller(client), spec);
@@ -97,9 +95,7 @@ function readCatchUp(given: string): Pick<ScheduleSpec, 'catch_up' | 'catch_up_l
   throw InvalidInput('--catch-up', `${quote(given)} is not a rule; use none, last, all, or a number such as all:20`);
 }
 
-export async function scheduleList(output: Output, _: Args, options: Options): Promise<void> {
-  const tenant = readTenant(text(options, 'tenant'));
-  const { items: all } = await invoke(listSchedules, { ...WHOLE_LIST, tenant });
+export const scheduleList = performs(listSchedules, ({ output, answer: { items: all } }) => {
   output.redactedResult(all, () =>
     all.length === 0
       ? "No schedules; 'muster schedule add' creates one."
@@ -117,19 +113,16 @@ export async function scheduleList(output: Output, _: Args, options: Options): P
           ]),
         ),
   );
-}
+});
 
 function when({ cron, every_ms, time_zone }: ScheduleSpec): string {
   if (every_ms !== undefined) return `every ${formatDuration(every_ms)}`;
   return `${cron} ${time_zone ?? 'UTC'}`;
 }
 
-export async function scheduleShow(output: Output, words: Args, options: Options): Promise<void> {
-  const name = nameOf(words);
-  const count = readCount(text(options, 'next') ?? '5', '--next', 100);
-  const schedule = await invoke(showSchedule, { name, next: count });
+export const scheduleShow = performs(showSchedule, ({ output, answer: schedule }) => {
   output.redactedResult(schedule, (shown) => scheduleText(shown, schedule.next));
-}
+});
 
 function scheduleText(schedule: Schedule, next: readonly string[]): string[] {
   const { task, catch_up: catchUp = 'last', catch_up_limit: limit } = schedule;
@@ -160,28 +153,17 @@ function scheduleText(schedule: Schedule, next: readonly string[]): string[] {
   ]);
 }
 
-export async function schedulePause(output: Output, words: Args): Promise<void> {
-  const paused = await invoke(pauseSchedule, { name: nameOf(words) });
+export const schedulePause = performs(pauseSchedule, ({ output, answer: paused }) => {
   output.redactedResult(paused, () => `${paused.name} is paused; tasks already submitted continue`);
-}
+});
 
-export async function scheduleResume(output: Output, words: Args): Promise<void> {
-  const resumed = await invoke(resumeSchedule, { name: nameOf(words) });
+export const scheduleResume = performs(resumeSchedule, ({ output, answer: resumed }) => {
   const { name, next_at } = resumed;
   output.redactedResult(resumed, () => `${name} is active again; its next task is submitted at ${next_at}`);
-}
+});
 
-export async function scheduleRun(output: Output, words: Args, options: Options): Promise<void> {
-  const name = nameOf(words);
-  const idempotencyKey = text(options, 'idempotencyKey');
-  return withClient(async (client) => {
-    const { id } = await perform(runSchedule, cliCaller(client, idempotencyKey), { name });
-    output.result({ id }, () => id);
-  });
-}
+export const scheduleRun = performs(runSchedule, ({ output, answer: { id } }) => output.result({ id }, () => id));
 
-export async function scheduleRemove(output: Output, words: Args): Promise<void> {
-  const name = nameOf(words);
-  await invoke(removeSchedule, { name });
+export const scheduleRemove = performs(removeSchedule, ({ output, given: { name } }) => {
   output.result({ name, removed: true }, () => `${name} removed; tasks already submitted are kept`);
-}
+});

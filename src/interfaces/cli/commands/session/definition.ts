@@ -4,17 +4,16 @@ import type { Command } from '../../program/command.js';
 export function registerSessions(program: Command): void {
   const session = program.command('session').description('follow shared investigations and decide on proposed actions');
   const module = () => import('./session.js');
-  const id = 'the id of the session';
   const cursor = 'continue from the cursor printed at the end of the previous page';
   session
     .command('list')
     .option('-n, --limit <count>', 'maximum number to list (default: 50)')
     .option('--cursor <place>', cursor)
     .runs(module, 'sessionList');
-  session.command('show').argument('<session-id>', id).runs(module, 'sessionShow');
+  session.command('show').printsWith(module, 'sessionShow');
   session
     .command('findings')
-    .argument('<session-id>', id)
+    .argument('<session-id>', 'the id of the session')
     .option('-c, --category <name>', 'only observation, hypothesis or conclusion')
     .option('-n, --limit <count>', 'maximum number to print (default: 50)')
     .option('--cursor <place>', cursor)

@@ -2,20 +2,14 @@
 
 import { redactPayload } from '../../../../base/telemetry/redact.js';
 import type { Action, Claimed, Finding, SessionRecord } from '../../../../modules/collaboration/sessions/contract.js';
-import { checked } from '../../../operations/operation.js';
 import { listFindings, listSessions, showSession } from '../../../operations/sessions.js';
-import { type Output, paint, pairs, table } from '../../output/output.js';
-import { type Args, type Options, text } from '../../program/command.js';
-import { invoke } from '../../runtime/caller.js';
-import { withStores } from '../../runtime/connections.js';
-import { readPage } from '../../runtime/pages.js';
+import { paint, pairs, table } from '../../output/output.js';
+import { performs } from '../../program/performs.js';
 
 /** How many of the latest findings and actions `muster session show` prints. */
 const MAX_SHOWN = 10;
 
-export async function sessionList(output: Output, _: Args, options: Options): Promise<void> {
-  const given = checked(listSessions, readPage(options, 1000), 'The query');
-  const page = await invoke(listSessions, given);
+export const sessionList = performs(listSessions, ({ output, answer: page }) => {
   output.redactedResult(page, ({ items }) =>
     items.length === 0
       ? "No sessions; 'muster session start' starts one."
@@ -32,12 +26,11 @@ export async function sessionList(output: Output, _: Args, options: Options): Pr
         ),
   );
   if (page.next !== undefined && !output.json) output.note(`There are more: --cursor ${page.next}`);
-}
+});
 
-export async function sessionShow(output: Output, words: Args): Promise<void> {
-  const { session_id: id } = checked(showSession, { session_id: words[0] }, 'The session');
-  return withStores(async (stores) => {
-    const session = await showSession.run(stores, { session_id: id });
+export const sessionShow = performs(
+  showSession,
+  async ({ output, answer: session, given: { session_id: id }, stores }) => {
     const last = (count: number) => ({ after: Math.max(0, count - MAX_SHOWN), limit: MAX_SHOWN });
     const findings = (await stores.sessions.findings(id, last(session.findings))) ?? [];
     const actions = (await stores.sessions.actions(id, last(session.actions))) ?? [];
@@ -47,16 +40,13 @@ export async function sessionShow(output: Output, words: Args): Promise<void> {
       ...findingLines(latest.findings),
       ...actionLines(id, latest.actions),
     ]);
-  });
-}
+  },
+);
 
-export async function sessionFindings(output: Output, words: Args, options: Options): Promise<void> {
-  const query = { session_id: words[0], ...readPage(options, 100), category: text(options, 'category') };
-  const given = checked(listFindings, query, 'The query');
-  const page = await invoke(listFindings, given);
+export const sessionFindings = performs(listFindings, ({ output, answer: page, given }) => {
   output.redactedResult(page, ({ items }) => (items.length === 0 ? 'No findings.' : findingLines(items)));
   if (page.items.length === given.limit && !output.json) output.note(`There may be more: --cursor ${page.next}`);
-}
+});
 
 function factsOf(session: SessionRecord): readonly string[] {
   const { participants, questions, context, outcome, findings } = session;

@@ -41,7 +41,7 @@ import { tasksWithPaths, withPaths } from '../../../../modules/views/tree/paths.
 import { explain } from '../../../../modules/views/why/read.js';
 import { msSince, type Why } from '../../../../modules/views/why/rules/snapshot.js';
 import { filterOf } from '../../../operations/backlog.js';
-import { checked, perform } from '../../../operations/operation.js';
+import { perform } from '../../../operations/operation.js';
 import { cancelRun, showRun, showRunSummary, showWaterfall } from '../../../operations/runs.js';
 import { cancelTask, getReadyTasks, isRun, setTaskPriority, showTask } from '../../../operations/tasks.js';
 import { readCount, readTaskId, readTenant } from '../../input/option-values.js';
@@ -52,6 +52,7 @@ import { namedTable } from '../../output/named-table.js';
 import { columns, type Output, paint, painted, pairs, table } from '../../output/output.js';
 import { type Args, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
+import { performs } from '../../program/performs.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
 import { runText, short } from '../run/run.js';
@@ -321,13 +322,9 @@ export async function cancelById(output: Output, word: string, options: Options)
   });
 }
 
-export async function taskPriority(output: Output, [word, priority]: Args): Promise<void> {
-  const given = checked(setTaskPriority, { task_id: readTaskId(word ?? ''), priority }, 'The change');
-  return withClient(async (client) => {
-    const answer = await perform(setTaskPriority, cliCaller(client), given);
-    output.result(answer, () => `${answer.id} is ${answer.priority}; it was ${answer.previous}`);
-  });
-}
+export const taskPriority = performs(setTaskPriority, ({ output, answer }) =>
+  output.result(answer, () => `${answer.id} is ${answer.priority}; it was ${answer.previous}`),
+);
 
 export async function taskWhy(output: Output, [word]: Args, options: Options): Promise<number> {
   return withStores(async (stores) => {

@@ -4,22 +4,24 @@
 import { InvalidInput } from '../../../../base/errors/errors.js';
 import type { Amounts } from '../../../../core/policies/budgets/contract.js';
 import type { Tenant } from '../../../../core/ports/tenants/contract.js';
-import { checked, perform } from '../../../operations/operation.js';
+import { perform } from '../../../operations/operation.js';
 import { createTenant, listTenants, setTenant, showTenant } from '../../../operations/tenants.js';
 import { readAmounts } from '../../input/budget-options.js';
-import { asInteger, readDuration } from '../../input/option-values.js';
+import { readDuration } from '../../input/option-values.js';
 import { type Output, paint, pairs, table } from '../../output/output.js';
-import { type Args, type Options, optional, text } from '../../program/command.js';
+import type { Args, Command, Options } from '../../program/command.js';
+import { readGiven } from '../../program/operation-input.js';
+import { performs } from '../../program/performs.js';
 import { cliCaller, invoke } from '../../runtime/caller.js';
 import { withClient } from '../../runtime/connections.js';
-import { WHOLE_LIST } from '../../runtime/pages.js';
 import { FIRST_KEY } from '../access/keys.js';
 
-export async function tenantCreate(output: Output, [name]: Args, options: Options): Promise<void> {
-  const expires = text(options, 'expires');
-  const seconds = expires === undefined || expires === 'never' ? expires : readDuration(expires, '--expires') / 1000;
-  const key = { role: text(options, 'role'), only: options.only, expires_in_seconds: seconds };
-  const given = checked(createTenant, { name, ...readSettings(options), ...key }, 'The tenant');
+export async function tenantCreate(output: Output, [name]: Args, _: Options, command: Command): Promise<void> {
+  const given = readGiven(command, createTenant, {
+    tenant: 'name',
+    budget: readBudget,
+    expires: (typed, flag) => ({ expires_in_seconds: typed === 'never' ? typed : readDuration(typed, flag) / 1000 }),
+  });
   const [isFirst, tenant] = await withClient(
     async (client) =>
       [
@@ -39,17 +41,15 @@ export async function tenantCreate(output: Output, [name]: Args, options: Option
     output.note('The key starts only exposed capabilities. To name others, create a key with --only.');
 }
 
-export async function tenantSet(output: Output, [name]: Args, options: Options): Promise<void> {
-  const settings = readSettings(options);
-  if (Object.values(settings).every((value) => value === undefined))
+export async function tenantSet(output: Output, [name]: Args, _: Options, command: Command): Promise<void> {
+  const given = readGiven(command, setTenant, { budget: readBudget });
+  if (Object.keys(given).length === 1)
     throw InvalidInput('The command', 'it changes nothing; give an option such as --budget usd=50');
-  const given = checked(setTenant, { tenant: name, ...settings }, 'The tenant');
   const tenant = await invoke(setTenant, given);
   output.result(tenant, () => `${name}: ${summaryOf(tenant)}${tenant.status === 'spent' ? '; it is spent' : ''}`);
 }
 
-export async function tenantList(output: Output): Promise<void> {
-  const { items: all } = await invoke(listTenants, WHOLE_LIST);
+export const tenantList = performs(listTenants, ({ output, answer: { items: all } }) => {
   const row = (tenant: Tenant): string[] => [
     tenant.name,
     statusOf(tenant),
@@ -66,11 +66,9 @@ export async function tenantList(output: Output): Promise<void> {
           all.map(row),
         ),
   );
-}
+});
 
-export async function tenantShow(output: Output, [name]: Args): Promise<void> {
-  const given = checked(showTenant, { tenant: name }, 'The tenant');
-  const tenant = await invoke(showTenant, given);
+export const tenantShow = performs(showTenant, ({ output, answer: tenant }) => {
   const { limit, keys } = tenant;
   const budget = budgetOf(tenant);
   output.result(tenant, () =>
@@ -90,26 +88,16 @@ export async function tenantShow(output: Output, [name]: Args): Promise<void> {
       ]),
     ]),
   );
-}
-
-function readSettings(options: Options) {
-  const budget = [options.budget ?? []].flat() as string[];
-  return {
-    budget: budget.length === 0 ? undefined : readBudget(budget),
-    per: text(options, 'per'),
-    on_budget_spent: text(options, 'onBudgetSpent'),
-    concurrency: optional(options, 'concurrency', asInteger),
-    rate: text(options, 'rate'),
-    burst: optional(options, 'burst', asInteger),
-  };
-}
+});
 
 /** 'usd=none' removes one unit, and 'none' all of them. */
-function readBudget(given: readonly string[]): Record<string, number | 'none'> {
-  if (given.join() === 'none') return {};
+function readBudget(given: readonly string[]): { budget: Record<string, number | 'none'> } {
+  if (given.join() === 'none') return { budget: {} };
   const removed = given.flatMap((one) => /^(.+)=none$/.exec(one)?.[1] ?? []);
   const amounts = given.filter((one) => !one.endsWith('=none'));
-  return { ...Object.fromEntries(removed.map((unit) => [unit, 'none'])), ...readAmounts(amounts, '--budget') };
+  return {
+    budget: { ...Object.fromEntries(removed.map((unit) => [unit, 'none'])), ...readAmounts(amounts, '--budget') },
+  };
 }
 
 const listOf = (parts: readonly (string | false)[]): string | undefined =>

@@ -2,17 +2,13 @@
 
 import { formatDuration } from '../../../../base/time/duration.js';
 import type { ChartSeries, Charts, Percentiles } from '../../../../modules/views/throughput/charts/contract.js';
-import { checked } from '../../../operations/operation.js';
 import { showCharts } from '../../../operations/throughput.js';
-import { type Output, table } from '../../output/output.js';
-import type { Args, Options } from '../../program/command.js';
-import { invoke } from '../../runtime/caller.js';
+import { table } from '../../output/output.js';
+import { performs } from '../../program/performs.js';
 
-export async function charts(output: Output, _words: Args, { range, by, only }: Options): Promise<void> {
-  const query = checked(showCharts, { range, by, only }, 'The input');
-  const seen = await invoke(showCharts, query);
-  output.result(seen, () => linesOf(seen, query.by ?? 'group'));
-}
+export const charts = performs(showCharts, ({ output, answer, given }) =>
+  output.result(answer, () => linesOf(answer, given.by ?? 'group')),
+);
 
 function linesOf({ total, groups, other }: Charts, by: string): string | string[] {
   if (total.points.every((point) => point === null)) return 'Nothing was recorded in this range: no API was running.';

@@ -59,7 +59,7 @@ export function registerTriggers(program: Command): void {
     .use(withRootOptions, 'each task')
     .runs(module, 'triggerSet');
   trigger.command('list').runs(module, 'triggerList');
-  trigger.command('show').argument('<name>', 'the name of the trigger').runs(module, 'triggerShow');
+  trigger.command('show').printsWith(module, 'triggerShow');
   trigger
     .command('test')
     .argument('<name>', 'the name of the trigger')

@@ -17,9 +17,9 @@ import { dashboardUrl, knownApi } from '../../output/dashboard-address.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, painted, pairs, table } from '../../output/output.js';
 import { type Args, flagOf, type Options, optional, text } from '../../program/command.js';
-import { cliCaller, invoke } from '../../runtime/caller.js';
+import { performs } from '../../program/performs.js';
+import { cliCaller } from '../../runtime/caller.js';
 import { withClient } from '../../runtime/connections.js';
-import { WHOLE_LIST } from '../../runtime/pages.js';
 import { checkStart } from '../../runtime/starting.js';
 
 /** The options that select a kind of trigger, each with the options that only some kinds take. */
@@ -109,8 +109,8 @@ function readWhen(options: Options): object {
   });
 }
 
-export async function triggerList(output: Output): Promise<void> {
-  const all = (await invoke(listTriggers, WHOLE_LIST)).items.map(withUrl);
+export const triggerList = performs(listTriggers, ({ output, answer }) => {
+  const all = answer.items.map(withUrl);
   output.redactedResult(all, (shown) =>
     all.length === 0
       ? "No triggers; 'muster trigger set' creates one."
@@ -127,11 +127,9 @@ export async function triggerList(output: Output): Promise<void> {
           ]),
         ),
   );
-}
+});
 
-export async function triggerShow(output: Output, [word = '']: Args): Promise<void> {
-  const name = readName(word, 'The trigger');
-  const trigger = await invoke(showTrigger, { name });
+export const triggerShow = performs(showTrigger, ({ output, answer: trigger }) => {
   output.redactedResult(withUrl(trigger), ({ deliveries = [], ...shown }) => [
     ...pairs([
       ['trigger', shown.name],
@@ -172,21 +170,19 @@ export async function triggerShow(output: Output, [word = '']: Args): Promise<vo
           ),
         ]),
   ]);
-}
+});
 
-export async function triggerTest(output: Output, [word = '', file]: Args, options: Options): Promise<void> {
-  const name = readName(word, 'The trigger');
-  const event = readInput(file === '-' ? file : `@${file}`);
-  const rest = text(options, 'delivery');
-  const given = compact({ name, event, type: options.type, delivery: rest && parseJson(rest, '--delivery') });
-  const sample = checked(testTrigger, given, 'The sample');
-  const plan = await invoke(testTrigger, sample);
-  output.redactedResult(plan, (shown) => {
-    if (shown.action === 'ignore') return `${name} would ignore it: ${shown.reason}`;
-    const [verb, what] = shown.action === 'send' ? ['send', shown.send] : ['submit', shown.task];
-    return [`${name} would ${verb}:`, JSON.stringify(what, null, 2)];
-  });
-}
+export const triggerTest = performs(
+  testTrigger,
+  ({ output, answer: plan, given: { name } }) => {
+    output.redactedResult(plan, (shown) => {
+      if (shown.action === 'ignore') return `${name} would ignore it: ${shown.reason}`;
+      const [verb, what] = shown.action === 'send' ? ['send', shown.send] : ['submit', shown.task];
+      return [`${name} would ${verb}:`, JSON.stringify(what, null, 2)];
+    });
+  },
+  { readers: { file: (file) => ({ event: readInput(file === '-' ? file : `@${file}`) }) } },
+);
 
 type Shown = Trigger & { readonly url?: string };
 

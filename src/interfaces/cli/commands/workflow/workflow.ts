@@ -27,11 +27,13 @@ import { reportCancelled } from '../../output/cancelled.js';
 import { namedTable } from '../../output/named-table.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, paint, painted, pairs } from '../../output/output.js';
-import { type Args, type Options, text } from '../../program/command.js';
+import { type Args, type Command, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
+import { NO_FIELD, readGiven } from '../../program/operation-input.js';
+import { performs } from '../../program/performs.js';
 import { cliCaller } from '../../runtime/caller.js';
 import { withClient, withStores } from '../../runtime/connections.js';
-import { collectPages, noteMore, readPage } from '../../runtime/pages.js';
+import { collectPages, noteMore } from '../../runtime/pages.js';
 import { withStartingClient } from '../../runtime/starting.js';
 import { repeatEvery, withTimeout } from '../../runtime/wait-for-result.js';
 import { stepLines } from './step-lines.js';
@@ -63,12 +65,7 @@ export async function workflowStart(output: Output, [word, given]: Args, options
   });
 }
 
-export async function workflowCancel(output: Output, [word]: Args): Promise<number> {
-  const given = checked(cancelWorkflow, { workflow_id: word }, 'The workflow');
-  return withClient(async (client) =>
-    reportCancelled(output, await perform(cancelWorkflow, cliCaller(client), given), true),
-  );
-}
+export const workflowCancel = performs(cancelWorkflow, ({ output, answer }) => reportCancelled(output, answer, true));
 
 /** Waits for the result of a workflow, showing its progress. */
 export async function follow(output: Output, client: Client, id: string, timeoutMs: number): Promise<number> {
@@ -95,11 +92,8 @@ export async function follow(output: Output, client: Client, id: string, timeout
   return outcome.status === 'completed' ? EXITS.ok.code : EXITS.failed.code;
 }
 
-export async function workflowList(output: Output, _: Args, options: Options): Promise<void> {
-  const filter = Object.fromEntries(
-    ['type', 'status', 'tenant', 'version', 'release'].map((name) => [name, text(options, name)]),
-  );
-  const given = checked(listWorkflows, { ...readPage(options, 1000), ...filter }, 'The query');
+export async function workflowList(output: Output, _: Args, __: Options, command: Command): Promise<void> {
+  const given = readGiven(command, listWorkflows);
   return withStores(async (stores) => {
     const page = await collectPages(given.limit, ({ limit, cursor = given.cursor }) =>
       listWorkflows.run(stores, { ...given, limit, cursor }),
@@ -166,8 +160,8 @@ export async function workflowShow(output: Output, [word]: Args): Promise<void> 
   });
 }
 
-export async function workflowSteps(output: Output, [word]: Args, options: Options): Promise<void> {
-  const given = checked(listWorkflowSteps, { workflow_id: word, ...readPage(options, 1000) }, 'The query');
+export async function workflowSteps(output: Output, _: Args, options: Options, command: Command): Promise<void> {
+  const given = readGiven(command, listWorkflowSteps, { all: NO_FIELD });
   return withStores(async (stores) => {
     const page = await listWorkflowSteps.run(stores, { ...given, interrupted: output.json ? 'last' : 'all' });
     const { workflow_id: id } = given;
@@ -200,17 +194,13 @@ export async function workflowSend(output: Output, [id, event, argument]: Args, 
   });
 }
 
-export async function workflowRestore(output: Output, [id, step = '']: Args): Promise<void> {
-  const given = checked(restoreWorkflow, { workflow_id: id, step: asInteger(step) }, 'The step');
-  return withClient(async (client) => {
-    const state = await perform(restoreWorkflow, cliCaller(client), given);
-    output.redactedResult(state, () =>
-      step === '0'
-        ? `Workflow ${id} restarts from the beginning.`
-        : `Workflow ${id} was restored to its state after '${step}'. Later steps run again; their effects were not undone.`,
-    );
-  });
-}
+export const workflowRestore = performs(restoreWorkflow, ({ output, answer, given: { workflow_id: id, step } }) =>
+  output.redactedResult(answer, () =>
+    step === 0
+      ? `Workflow ${id} restarts from the beginning.`
+      : `Workflow ${id} was restored to its state after '${step}'. Later steps run again; their effects were not undone.`,
+  ),
+);
 
 export async function workflowFork(output: Output, [id, step = '']: Args, options: Options): Promise<number> {
   const body = { step: asInteger(step), version: text(options, 'version'), ...readRootOptions(options) };
