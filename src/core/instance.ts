@@ -96,6 +96,8 @@ export interface ProcessPorts {
   readonly storageUse?: () => Promise<Record<string, number>>;
   /** Set in the private world of a check or rehearsal: by task, its Trial (engine/trial.ts). */
   readonly trials?: ReadonlyMap<string, object | undefined>;
+  /** Set for a command that only submits a task. Its mailbox opens only if it has to wait for the managers. */
+  readonly onlySubmits?: boolean | undefined;
   /** Set in a ManualWorld: advances its clock until the promise settles. */
   readonly advanceUntil?: (promise: Promise<void>) => Promise<void>;
   close(): Promise<void>;
@@ -330,7 +332,9 @@ export abstract class CoreInstance {
     this.#stopAlarms = recordAlarms(this.ports, this.emitter, this.id);
     try {
       // The mailbox declares the queues of this version, which nothing would empty in a fleet of an earlier one.
-      const opening = this.#requireCurrentFleet().then(() => this.mailbox.open());
+      const opening = this.#requireCurrentFleet().then(() =>
+        this.ports.onlySubmits ? this.mailbox.declareShared() : this.mailbox.open(),
+      );
       await waitForAll([this.#registerFormats(), opening, this.outcomes.start(), this.confirmedEvents.read()]);
     } catch (error) {
       // Other instances may share the ports, so remove everything that this one registered.

@@ -66,18 +66,22 @@ export async function connect(options: ConnectOptions = {}): Promise<Client> {
 }
 
 /** Like connect(), for a process that is called `usualName` if its login allows that. It ignores MUSTER_STARTUP. */
-export async function connectAs(usualName: string, options: ConnectOptions): Promise<Client> {
+export async function connectAs(
+  usualName: string,
+  options: ConnectOptions & Pick<Ports, 'onlySubmits'>,
+): Promise<Client> {
   return outsideWork(() => openClient(configOf(options), options, usualName));
 }
 
 /** Like connect(), with settings that are already loaded. They may have REDIS_URL without AMQP_URL. */
 export async function openClient(
   config: Config,
-  options: Pick<ConnectOptions, 'name' | 'memory' | 'hooks'>,
+  options: Pick<ConnectOptions, 'name' | 'memory' | 'hooks'> & Pick<Ports, 'onlySubmits'>,
   usualName = 'client',
 ): Promise<Client> {
   const name = options.name ?? usualName;
-  const ports = await openPorts(config, name, options.memory, 'client', name, options.hooks);
+  const opened = await openPorts(config, name, options.memory, 'client', name, options.hooks);
+  const ports = options.onlySubmits ? { ...opened, onlySubmits: true } : opened;
   try {
     const instance = await openInstance(ports, config, options.name ?? (await defaultName(ports, config, usualName)));
     watchFleet(instance);

@@ -30,10 +30,10 @@ let stopListening: Cancel | undefined;
 
 /** Registers something to stop on a signal. Call the returned function once it has stopped. */
 export function endOnSignal(hook: ShutdownHook): Cancel {
-  if (hook.config.MUSTER_SIGNALS === 'off' || !isMainThread || isInTest()) return () => undefined;
+  if (hook.config.MUSTER_SIGNALS === 'off' || isInTest()) return () => undefined;
   hooks.add(hook);
   // A program with only clients exits immediately, like any Node program.
-  if (hook.kind !== 'client') stopListening ??= onSignals(rule);
+  if (hook.kind !== 'client' && isMainThread) stopListening ??= onSignals(rule);
   return () => {
     hooks.delete(hook);
     if (!isShuttingDown && ![...hooks].some(({ kind }) => kind !== 'client')) unlisten();

@@ -22,7 +22,8 @@ export async function dial(
   const login = isCertificateLogin(url) ? credentials.external() : credentials.plain(user, password);
   try {
     const options = { ...settings, credentials: login };
-    const model = await untraced(() => withTlsErrorListener(() => connect(url.href, options)));
+    const open = () => connect(url.href, options);
+    const model = await untraced(() => (url.protocol === 'amqps:' ? withTlsErrorListener(open) : open()));
     // The model only repeats the events of its connection.
     emitTraceable(model.connection as unknown as NodeJS.EventEmitter);
     if (file !== undefined && onLoginFailure !== undefined) keepLoggedIn(model, file, password, onLoginFailure);

@@ -81,6 +81,7 @@ export function ingestCheck(instance: CoreInstance): () => Promise<boolean> {
 /** Makes the managers end their head start. */
 export async function hurryManagers(instance: CoreInstance): Promise<void> {
   const command = { type: 'control', command: 'flush', id: instance.id, from: instance.id } as const;
+  await instance.mailbox.open();
   await Promise.all((await instance.ports.agents.managers()).map((manager) => sendControl(instance, manager, command)));
 }
 
@@ -132,6 +133,7 @@ async function flush(
   const { ports, mailbox, emitter } = instance;
   const leased = await ports.agents.managers();
   if (leased.length < managers) return false;
+  await mailbox.open();
   const id = ports.names.name(12);
   const timeoutMs = reach === 'queues' ? MAX_WAIT_MS : STALL_MS;
   const cleanups: Cancel[] = [];

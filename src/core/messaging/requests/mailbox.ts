@@ -1,6 +1,7 @@
 // A process's private queue for requests, replies and broadcasts. The queue is transient: messages are not acked, and
 // the broker deletes the queue when the connection closes.
 
+import { Memoized } from '../../../base/async/memoized.js';
 import { isBrokerDenial } from '../../../base/bus/amqp-errors.js';
 import type { Bus, IncomingMessage, Subscription } from '../../../base/bus/port.js';
 import {
@@ -102,6 +103,7 @@ export function checkSource(rule: IdentityRule, prefix: string, source: string, 
 export class Mailbox {
   readonly #deps: MailboxDeps;
   readonly #handlers = new Set<MailHandlers>();
+  readonly #opened = new Memoized(() => this.#open());
   #subscription: Subscription | undefined;
 
   constructor(deps: MailboxDeps) {
@@ -113,9 +115,19 @@ export class Mailbox {
     return () => void this.#handlers.delete(handlers);
   }
 
-  async open(): Promise<void> {
+  /** Declares the exchanges and queues that all processes share. */
+  declareShared(): Promise<void> {
+    return this.#deps.bus.declare(baseTopology(this.#deps.prefix));
+  }
+
+  /** Resolves once messages can arrive. Further calls have no effect. */
+  open(): Promise<void> {
+    return this.#opened.get();
+  }
+
+  async #open(): Promise<void> {
     const { bus, prefix, instance } = this.#deps;
-    await bus.declare(baseTopology(prefix));
+    await this.declareShared();
     await bus.declare(instanceTopology(prefix, instance)).catch((cause) => {
       throw isBrokerDenial(cause)
         ? MailboxRefused(agentOf(instance), instanceQueue(prefix, instance), { cause })
