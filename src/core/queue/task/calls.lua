@@ -1,4 +1,4 @@
--- For scripts whose calls are batched (`batchedCall` in lifecycle.ts), which share the cost of starting a script.
+-- For scripts whose calls are batched (`batched` in connection.ts), which share the cost of starting a script.
 --
 -- ARGV[4..], per call: the number of its arguments, then the arguments
 -- -> what `act` returns for the arguments of each call
