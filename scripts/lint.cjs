@@ -9,6 +9,7 @@ const RULE_MODULES = [
   'kernel',
   'cycles',
   'source',
+  'comments',
   'samples',
   'manual',
   'packages',

@@ -4,15 +4,9 @@ const { differences } = require('./tree.cjs');
 
 /** The cycles that exist only through types, each by one of its files, with its reason. */
 const TYPE_CYCLES = {
-  'app/client/client.ts': 'the features of a client pass that client to their handlers',
-  'base/bus/memory/broker.ts': 'a connection in memory receives its broker',
   'core/instance.ts': 'the services of a process receive that process',
-  'core/messaging/subscriptions/redis-store.ts': 'the rules of subscriptions take the records of their store',
   'core/worker/attempt/attempt.ts': 'the parts of an attempt receive that attempt',
   'core/workflows/engine/execution.ts': 'a trial receives the execution that it observes',
-  'integrations/ai/pipe.ts': 'model calls and tool calls write to a pipe, which shows their records',
-  'integrations/ai/web/ui-message.ts': 'the message of a sub-agent is part of another message',
-  'modules/tenancy/tenants/data/redis-store.ts': "the visitors of a tenant's data receive its store",
 };
 
 /** The groups of files that can all reach each other, by Tarjan's algorithm. */

@@ -86,11 +86,6 @@ const LAYERS = [
   'integrations/langgraph',
 ];
 
-/** Imports against that order, each with its reason. */
-const EXCEPTIONS = {
-  'modules/storage/partitions/join-stores.ts -> app/stores.ts': 'it joins every store that has partitions',
-};
-
 /** All that the core imports from the folders after it. */
 const CORE_EXCEPTIONS = {
   'core/ports/client.ts -> app/client/client.ts': 'the type of `context.client`, which has every module',
@@ -100,7 +95,6 @@ const CORE_EXCEPTIONS = {
 const MODULE_EXCEPTIONS = {
   'modules/automation/triggers/plan.ts -> app/catalog.ts': "Muster's own events, of any module, pass on no tenant",
   'modules/automation/triggers/views.ts -> app/catalog.ts': "a sample of one of Muster's own events has no `data`",
-  'modules/storage/partitions/join-stores.ts -> app/stores.ts': 'it joins every store that has partitions',
   'modules/tenancy/server-users/broker-users.ts -> app/catalog.ts': "a publisher may not send Muster's own events",
   'modules/tenancy/server-users/redis-users.ts -> app/catalog.ts': 'the users of Redis get a rule for every key',
 };
@@ -197,10 +191,7 @@ module.exports = function lintImports(tree) {
       Object.keys(MODULE_EXCEPTIONS),
       importsWhere(({ file, target }) => file.startsWith('modules/') && target.startsWith('app/')),
     ),
-    'A file may not import from a later layer, unless EXCEPTIONS lists the import': differences(
-      Object.keys(EXCEPTIONS),
-      importsWhere(breaksOrder),
-    ),
+    'A file may not import from a later layer': importsWhere(breaksOrder),
     'Even a listed exception may not close a cycle between top-level folders': importsWhere((each) =>
       closesCycle(each, targetsByFile),
     ),

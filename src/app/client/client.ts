@@ -23,6 +23,7 @@ import { currentWork, duringCurrentWork } from '../../core/context/running-work.
 import type { Artifacts } from '../../core/data/artifacts/client.js';
 import type { StreamEntry, StreamOptions } from '../../core/data/output/contract.js';
 import type { LogLine, LogOptions } from '../../core/data/output/logs/contract.js';
+import type { TopicEvent } from '../../core/messaging/events/topics.js';
 import type { ResponseEvent } from '../../core/messaging/requests/contract.js';
 import { RequestFailed } from '../../core/messaging/requests/errors.js';
 import type { RequestOptions } from '../../core/messaging/requests/options.js';
@@ -36,6 +37,7 @@ import type { CostReport } from '../../core/policies/costs/contract.js';
 import type { Limits } from '../../core/policies/limits/client.js';
 import type { Locks } from '../../core/policies/locks/client.js';
 import type { LockHolder } from '../../core/policies/locks/keeper.js';
+import type * as ports from '../../core/ports/listener-context.js';
 import type { CancelOptions } from '../../core/queue/graph/cancellation/options.js';
 import type { Cancelled } from '../../core/queue/graph/cancellation/sweep.js';
 import type { Origin } from '../../core/queue/task/origin.js';
@@ -78,9 +80,8 @@ import type { TaskTree } from '../../modules/views/tree/contract.js';
 import type { Instance } from '../instance.js';
 import { ARITIES, checkClientArguments, withCheckedArguments } from './arguments.js';
 import { approveTask, cancelRun, cancelTask, refuseTask, resolveTask, setPriority } from './control.js';
-import { type PublishOptions, publishEvent, subscribeTo } from './events.js';
+import { type Listener, type PublishOptions, publishEvent, subscribeTo } from './events.js';
 import { FEATURES, operations } from './features.js';
-import type { ListenerContext, TopicHandler } from './listeners.js';
 import { awaitRun, awaitTask } from './outcomes.js';
 import { findApprovals, findHistory, readTask, readTasks, readTree } from './queries.js';
 import { ask, broadcast, gather } from './requests.js';
@@ -96,6 +97,15 @@ export {
   TaskHandle,
   type WaitOptions,
 };
+
+/** The second argument of a listener. */
+export type ListenerContext = ports.ListenerContext<Client>;
+
+/**
+ * May be async. With a durable subscription, the event is acknowledged when the handler returns, and retried if it
+ * throws.
+ */
+export type TopicHandler = (event: TopicEvent, context: ListenerContext) => void | Promise<void>;
 
 /** Loaded lazily, since most processes serve no browsers. */
 const webStreams = () =>
@@ -159,7 +169,7 @@ export class Client implements AsyncDisposable {
 
   /** Conversations between agents and people. */
   get threads(): Threads<Client> {
-    return this.#feature('threads');
+    return this.#feature('threads') as Threads<Client>;
   }
 
   /** The conversations of chats with their end users. */
@@ -219,7 +229,7 @@ export class Client implements AsyncDisposable {
 
   /** Decisions by several agents or people. */
   get votes(): Votes<Client> {
-    return this.#feature('votes');
+    return this.#feature('votes') as Votes<Client>;
   }
 
   /**
@@ -606,7 +616,7 @@ export class Client implements AsyncDisposable {
     handler: (event: never, context: ListenerContext) => void | Promise<void>,
     options: SubscribeOptions & { root?: TaskHandle | RunHandle | string } = {},
   ): Promise<Subscribed> {
-    return subscribeTo(this.#scope, [pattern].flat(), handler as TopicHandler, options);
+    return subscribeTo(this.#scope, [pattern].flat(), handler as Listener, options);
   }
 
   /** Calls an external service under a circuit breaker that all agents share; see Context.breaker. */

@@ -4,11 +4,12 @@ import { limitKey } from '../../base/names.js';
 import type { OutboxOptions } from '../../base/postgres/application.js';
 import { checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
+import type { TopicEvent } from '../../core/messaging/events/topics.js';
 import { tenantPassedOn } from '../../core/messaging/events/topics.js';
 import type { Subscribed, SubscribeOptions } from '../../core/messaging/subscriptions/subscribe.js';
 import { checkData, type Topic } from '../../core/messaging/subscriptions/topic.js';
+import type { ListenerContext } from '../../core/ports/listener-context.js';
 import type { RunHandle, TaskHandle } from '../../core/tasks/client.js';
-import type { TopicHandler } from './listeners.js';
 import { outbox, runIdOf, type Scope } from './scope.js';
 
 /** The options of Client.publish(). */
@@ -34,10 +35,12 @@ export async function publishEvent(scope: Scope, topic: string | Topic, data: un
   else await outbox().publishInTransaction(scope.instance, options.transaction, name, data, from);
 }
 
+export type Listener = (event: TopicEvent, context: ListenerContext<unknown>) => void | Promise<void>;
+
 export function subscribeTo(
   scope: Scope,
   patterns: readonly (string | Topic)[],
-  handler: TopicHandler,
+  handler: Listener,
   options: SubscribeOptions & { root?: TaskHandle | RunHandle | string },
 ): Promise<Subscribed> {
   scope.checkOpen();

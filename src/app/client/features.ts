@@ -1,11 +1,27 @@
 // Creates the parts of a client, such as `client.locks`. Their code is loaded on first use, since most processes use few.
 
+import type { CallerContext } from '../../core/context/caller-context.js';
 import { requiringAccess } from '../../core/permissions.js';
 import { Limits } from '../../core/policies/limits/client.js';
 import { forOperators } from '../../core/policies/untrusted/operator-actions.js';
-import type { Client } from './client.js';
+import type { RunHandle, RunOptions, SubmitOptions, TaskHandle } from '../../core/tasks/client.js';
+import type { Requester } from '../../modules/automation/releases/remote-checker.js';
+import type { Sessions } from '../../modules/collaboration/sessions/client.js';
+import type { Votes } from '../../modules/collaboration/votes/client.js';
+import type { Instance } from '../instance.js';
 import { outbox, type Scope } from './scope.js';
 import { waitWith } from './wait-options.js';
+
+/** What the parts call on the client that they belong to. */
+interface Client extends Requester {
+  readonly instance: Instance;
+  readonly identity: string;
+  readonly callerContext: CallerContext;
+  readonly sessions: Sessions;
+  readonly votes: Votes;
+  submit(capability: string, input?: unknown, options?: SubmitOptions): Promise<TaskHandle>;
+  run(spec: RunOptions): Promise<RunHandle>;
+}
 
 export const operations = () =>
   require('../../interfaces/operations/sdk.js') as typeof import('../../interfaces/operations/sdk.js');

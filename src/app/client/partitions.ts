@@ -110,8 +110,7 @@ export async function openPartitions(
     outboxes,
     close,
     join(first) {
-      const { joinStores } =
-        require('../../modules/storage/partitions/join-stores.js') as typeof import('../../modules/storage/partitions/join-stores.js');
+      const { joinStores } = require('../join-stores.js') as typeof import('../join-stores.js');
       const others = opened.map((one) => redisStores({ ...one, retention: first.retention }));
       const joined = joinStores([first, ...others], report, readCapabilities(config.MUSTER_SPREAD));
       return { ...joined, partitions: partitioning(used, [first, ...others]) };

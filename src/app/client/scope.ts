@@ -13,13 +13,17 @@ import { orSurvivor } from '../../core/queue/task/merged.js';
 import type { Origin } from '../../core/queue/task/origin.js';
 import type { RunHandle } from '../../core/tasks/client.js';
 import type { Instance } from '../instance.js';
-import type { Client } from './client.js';
 
 export const runIdOf = (run: Pick<RunHandle, 'id'> | string): string =>
   String((run as Partial<RunHandle> | undefined)?.id ?? run);
 
 export const outbox = () =>
   require('../../modules/database/outbox/write.js') as typeof import('../../modules/database/outbox/write.js');
+
+/** The client of a scope, which creates those for listeners. */
+interface Owner {
+  onBehalfOf(origin: Origin, during: Await, holder: undefined, calls: Calls): Owner;
+}
 
 export class Scope {
   readonly instance: Instance;
@@ -28,11 +32,11 @@ export class Scope {
   readonly holder: LockHolder | undefined;
   readonly calls: Calls;
   isJournaled = true;
-  #caller: CallerContext<Client> | undefined;
-  readonly #client: Client;
+  #caller: CallerContext | undefined;
+  readonly #client: Owner;
 
   constructor(
-    client: Client,
+    client: Owner,
     instance: Instance,
     origin: Origin | undefined,
     during: Await,
@@ -47,7 +51,7 @@ export class Scope {
     this.calls = calls;
   }
 
-  get caller(): CallerContext<Client> {
+  get caller(): CallerContext {
     this.#caller ??= new CallerContext(this.instance.ports.tasks, this.origin, (origin) => {
       if (origin === undefined) return this.#client;
       const traceparent = currentTraceparent() ?? newTraceparent(this.instance.ports.random, true);

@@ -11,7 +11,7 @@ import { type Exact, fromExact } from './exact.js';
 import type { RecordedCall } from './history/tool-calls.js';
 import { effectsText } from './history/tool-failures.js';
 import { ToolFailed } from './models/errors.js';
-import type { Outcome } from './tool-run.js';
+import type { Outcome } from './step-records.js';
 
 // The user sees only the first line.
 const STILL_RUNNING =

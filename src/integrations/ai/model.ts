@@ -27,8 +27,8 @@ import type { Pipe } from './pipe.js';
 import { type Answer, type Model, type ModelRequest, type Part, toolCallsIn } from './protocol.js';
 import { Receipts } from './receipts.js';
 import type { Session } from './session.js';
-import type { Rejected } from './tool-calls.js';
-import { newMessages, type ShownMessage } from './transcript.js';
+import type { ModelRecord } from './step-records.js';
+import { newMessages } from './transcript.js';
 import { modelStep, positionOf } from './turn.js';
 import { commonUrls } from './urls.js';
 import { isValid } from './validity.js';
@@ -63,24 +63,6 @@ export interface ModelOptions extends CallOptions {
    * unique ids. It does not apply inside ai.stream(). Default: false, so only `execute` receives another id.
    */
   readonly uniqueCallIds?: boolean;
-}
-
-/** The result of a model step, as the timeline shows it. */
-export interface ModelRecord extends CallResult {
-  /** Digests of the prompt, by which a replay recognizes the call. */
-  readonly prompt: PromptDigests;
-  /** The messages since the last answer, and the instructions if they have changed, as shortened text. */
-  readonly messages: readonly ShownMessage[];
-  /** The tool calls of the previous answer that did not run. */
-  readonly rejected?: Rejected;
-  /** The ids of its tool calls that other answers in the task had before. */
-  readonly reusedIds?: readonly string[];
-  /** Set if the call emitted its answer to the task's stream. */
-  readonly emitted?: true;
-  /** Set in the turn of a chat if the call is not streamed. */
-  readonly aside?: true;
-  /** Inside ai.stream(): the lengths of the deltas in which each block of text arrived. */
-  readonly deltas?: Readonly<Record<string, string>>;
 }
 
 // Unlike Pick, this keeps a union of versions a union.

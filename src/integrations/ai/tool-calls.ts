@@ -13,25 +13,16 @@ import { enclosingCall } from './enclosing.js';
 import { exactDigest } from './exact.js';
 import { parsedInput, streamIdOf } from './history/tool-calls.js';
 import { conversationOf, earlierWorkOf } from './in-chat.js';
-import type { ModelRecord } from './model.js';
 import { refusedForApproval, refusedInSubAgent } from './page-refusals.js';
 import { PageWait, pageStep } from './page-wait.js';
 import type { Pipe } from './pipe.js';
 import { type Message, type ModelRequest, type Part, type ToolCallPart, toolCallsIn } from './protocol.js';
 import type { Records } from './records.js';
 import { type Offer, offerOf, StandIns } from './stand-ins.js';
-import { type Requested, ToolRun } from './tool-run.js';
+import type { ModelRecord, Rejected } from './step-records.js';
+import { type Caller, type Requested, ToolRun } from './tool-run.js';
 import { modelStep, positionOf, type Turn } from './turn.js';
 import { CLOSING_TEXTS } from './web/closing.js';
-
-/** What the SDK passes to a tool about its call. */
-export interface Caller {
-  readonly toolCallId?: string;
-  readonly messages?: readonly Message[];
-}
-
-/** By the place of a call in its answer: what the model was told about a call that the SDK has not executed. */
-export type Rejected = Readonly<Record<number, Part>>;
 
 /** A call that the SDK has not executed. */
 export interface Pending extends Requested {

@@ -25,6 +25,8 @@ import { CHAT_SOURCE } from '../../core/queue/task/untrusted/contract.js';
 import { afterWait, inRound, type Round } from './aborts.js';
 import { uniqueCallId } from './call-ids.js';
 import { Chunks, isPublicError, linkSubtask, toolError, toolOutput } from './chunks.js';
+import type { Corrections } from './corrections.js';
+import type { EarlierWork } from './earlier-work.js';
 import { enclosingCall, inCall } from './enclosing.js';
 import { asJson, copyOf, type Exact, fingerprintOf, fromExact, isPlain, toExact } from './exact.js';
 import { outcomeOfStep, parsedInput, streamIdOf } from './history/tool-calls.js';
@@ -35,9 +37,9 @@ import { waitInsideTool } from './nested-wait.js';
 import type { PageWait } from './page-wait.js';
 import type { Pipe } from './pipe.js';
 import { outsidePipes } from './pipes.js';
-import type { Part, ToolCallPart } from './protocol.js';
+import type { Message, Part, ToolCallPart } from './protocol.js';
 import type { Recorded } from './stand-ins.js';
-import type { Caller, ToolCalls } from './tool-calls.js';
+import type { Outcome, ToolRecord } from './step-records.js';
 
 /** Leaves room for the position in the 90 characters of a step's name. */
 const NAME_IN_STEP = 32;
@@ -53,16 +55,10 @@ export const RETRY = Symbol('retry');
 
 export type ToolApproval = Pick<ApprovalStepOptions, 'expiresMs' | 'risk'>;
 
-/** The result of a tool step, as the timeline shows it. */
-export interface ToolRecord {
-  /** The name of the tool. */
-  readonly tool: string;
-  /** What the model wrote for it. */
-  readonly input: unknown;
-  /** What it returned. */
-  readonly output: unknown;
-  /** The result of the tool's toModelOutput(), or null if it has none. Absent if that result is not recorded. */
-  readonly told?: Part | null | undefined;
+/** What the SDK passes to a tool about its call. */
+export interface Caller {
+  readonly toolCallId?: string;
+  readonly messages?: readonly Message[];
 }
 
 /** The second argument of a tool's functions. */
@@ -120,7 +116,6 @@ export interface Requested {
   replacement?: (() => unknown) | undefined;
 }
 
-export type Outcome = Pick<ToolRecord, 'output' | 'told'>;
 type Kind = 'abort' | 'answer' | 'approve' | 'ask' | 'check' | `input${number | ''}` | 'policy' | 'report' | 'tool';
 
 const NOT_APPROVED = {
@@ -146,7 +141,11 @@ function editsOf(input: unknown, data: unknown, { beganAtLevel02 }: Steps): stri
   return edits.length === 0 ? undefined : JSON.stringify(Object.fromEntries(edits));
 }
 
-type Shared = Pick<ToolCalls, 'corrections' | 'earlierInTree'>;
+/** What the tool calls of a task have in common. */
+interface Shared {
+  readonly corrections: Corrections;
+  earlierInTree(): Promise<EarlierWork | undefined>;
+}
 
 export class ToolRun {
   readonly #steps: Steps;

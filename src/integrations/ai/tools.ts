@@ -6,16 +6,10 @@ import { type Named, namedBy, type Steps } from '../../core/adapter/index.js';
 import { capabilityTool } from './capability-tool.js';
 import { withPreliminary } from './preliminary.js';
 import { Offer, offerOf, type ToolSet } from './stand-ins.js';
+import type { Outcome } from './step-records.js';
 import { statusForPage } from './tool-approval.js';
 import type { ToolCalls } from './tool-calls.js';
-import {
-  type CallOptions,
-  type Definition,
-  modelOutputOf,
-  type Outcome,
-  type Tool,
-  type ToolApproval,
-} from './tool-run.js';
+import { type CallOptions, type Definition, modelOutputOf, type Tool, type ToolApproval } from './tool-run.js';
 
 export interface ToolsOptions {
   /** The tools whose calls wait for a person: their names, or options by name. */

@@ -4,7 +4,7 @@
 import { z } from 'zod';
 import type { Instance } from '../../app/instance.js';
 import type { StoreReader, Stores } from '../../app/stores.js';
-import { validate } from '../../base/validation/validate.js';
+import { type Reword, validateConverted } from '../../base/validation/validate.js';
 import type { Owners, Role } from '../../core/access/contract.js';
 import type { Origin } from '../../core/queue/task/origin.js';
 import type { Connection, ShortLeases } from '../http-agents/short-leases.js';
@@ -148,6 +148,7 @@ export function checked<In>(
   { params, input }: OperationFor<never, In> | StoreQuery<In>,
   given: Readonly<Record<string, unknown>>,
   what: string,
+  reword?: Reword,
 ): In {
   const ofPath = params?.shape ?? {};
   const ofInput = (input as z.ZodObject | undefined)?.shape ?? {};
@@ -155,12 +156,13 @@ export function checked<In>(
     Object.fromEntries(Object.entries(given).filter(([name]) => wanted(name)));
   const rest = pick((name) => !(name in ofPath) || name in ofInput);
   return {
-    ...validate(input ?? NOTHING, rest, what),
+    ...validateConverted(input ?? NOTHING, rest, what, reword),
     ...(params &&
-      validate(
+      validateConverted(
         params,
         pick((name) => name in ofPath),
         what,
+        reword,
       )),
   } as In;
 }

@@ -1,9 +1,27 @@
 // Operations that show and stop background replays. replayDeadLetters starts them.
+
 import { z } from 'zod';
 import { ReplayNotFound } from '../../core/queue/dead-letters/errors.js';
-import { backgroundReplay } from '../../modules/dead-letters/replays/contract.js';
-import { replayView } from '../../modules/dead-letters/replays/view.js';
+import { type BackgroundReplay, backgroundReplay } from '../../modules/dead-letters/replays/contract.js';
+import type { ReplayEnd, StoredReplay } from '../../modules/dead-letters/replays/redis-store.js';
 import { operation, storeQuery } from './operation.js';
+
+function replayView({ id, by, beganAt, endedAt, runner, progress }: StoredReplay): BackgroundReplay {
+  const {
+    pastCanary: _,
+    refusals = [],
+    ...counts
+  } = { selected: 0, redriven: 0, refused: 0, ...progress } as ReplayEnd;
+  return {
+    id,
+    state: endedAt !== undefined ? 'ended' : runner === undefined ? 'waiting' : 'running',
+    by,
+    began_at: new Date(beganAt).toISOString(),
+    ...(endedAt !== undefined && { ended_at: new Date(endedAt).toISOString() }),
+    ...counts,
+    refusals: [...refusals],
+  };
+}
 
 const params = z.strictObject({
   replay_id: z

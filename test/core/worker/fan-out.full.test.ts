@@ -3,7 +3,7 @@
 import * as fc from 'fast-check';
 import { agent, capability, type Flow, workflow } from 'muster';
 import { TASK } from '../../../src/core/policies/keys.js';
-import type { LockOptions } from '../../../src/core/policies/locks/client.js';
+import type { LockOptions } from '../../../src/core/policies/locks/keeper.js';
 import { draws } from '../../support/draws.js';
 import { dataOf, editScripts, loseKeys, loseNotices } from '../../support/embedded.js';
 import { caseCount } from '../../support/seeds.js';

@@ -2,8 +2,7 @@
 
 import * as fc from 'fast-check';
 import { type Flow, workflow } from 'muster';
-import type { LockOptions } from '../../../src/core/policies/locks/client.js';
-import type { HeldLock } from '../../../src/core/policies/locks/keeper.js';
+import type { HeldLock, LockOptions } from '../../../src/core/policies/locks/keeper.js';
 import { RECOVERY } from '../../../src/core/policies/locks/keys.js';
 import { draws } from '../../support/draws.js';
 import { dataOf, loseNotices } from '../../support/embedded.js';

@@ -19,9 +19,9 @@ import type {
   Topology,
   TransientMessage,
 } from '../port.js';
-import type { MemoryBroker, Routed } from './broker.js';
 import { type Consumption, deliver, isConnected, type MemoryConnection } from './connection.js';
 import type { MemoryQueue, Stored } from './queue.js';
+import type { MemoryServer, Routed } from './server.js';
 
 const PUBLISH_TIMEOUT_MS = 10_000;
 
@@ -31,7 +31,7 @@ export class MemoryBus implements Bus {
   readonly isAnonymous = true;
   /** True after disconnect(): the connection is not restored automatically. */
   isDisconnected = false;
-  readonly #broker: MemoryBroker;
+  readonly #broker: MemoryServer;
   /**
    * Deliveries run in the async context in which the connection was opened, as those of a socket do, and never in that
    * of the sender.
@@ -46,7 +46,7 @@ export class MemoryBus implements Bus {
   #connection: MemoryConnection = { isOpen: true, unsettled: new Set() };
   #waiting: (() => void)[] = [];
 
-  constructor(broker: MemoryBroker, name: string) {
+  constructor(broker: MemoryServer, name: string) {
     this.#broker = broker;
     this.name = name;
     if (broker.blockedBy !== undefined) this.state = 'blocked';

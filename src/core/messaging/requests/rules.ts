@@ -1,6 +1,6 @@
 // Load balancing: the order in which agents are tried for a request. Pure functions. The caller tries the next agent if
-// one returns the message or fails. For tasks, the store chooses the agent (core/registry/reserve.lua), since it
-// can reserve slots.
+// one returns the message or fails. For tasks, the store chooses the agent (core/queue/routing/agents.lua), since it
+// knows the free slots.
 
 import type { Random } from '../../../base/time/clock.js';
 import type { AgentRecord } from '../../registry/contract.js';

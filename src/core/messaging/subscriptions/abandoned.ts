@@ -5,8 +5,8 @@ import { waitForAll } from '../../../base/async/wait-for-all.js';
 import { errorRecord } from '../../../base/errors/record.js';
 import type { CoreInstance } from '../../instance.js';
 import { SubscriptionAbandoned } from './errors.js';
+import type { StoredSubscription } from './fields.js';
 import { HeldEvent } from './held-event.js';
-import type { StoredSubscription } from './redis-store.js';
 import { EventScreen } from './screen.js';
 import { SubscriptionQueue } from './subscription-queue.js';
 

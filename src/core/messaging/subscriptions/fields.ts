@@ -1,6 +1,30 @@
 // The index of subscriptions as the fields of one hash. Each fact has its own field, so that writers need no lock.
 import type { SubscriptionFailure } from './contract.js';
-import type { StoredSubscription, SubscriptionChange } from './redis-store.js';
+
+export interface StoredSubscription {
+  readonly name: string;
+  /** Sorted. */
+  readonly patterns: readonly string[];
+  /** By pattern that a release has added: the patterns of the releases before it. It outlasts the binding. */
+  readonly added?: ReadonlyMap<string, readonly string[]>;
+  /** By pattern: when a subscriber with it last ran, in ms since 1970. */
+  readonly usedAt?: ReadonlyMap<string, number>;
+  /** Bound patterns that are removed once no subscriber uses them. */
+  readonly unwanted?: readonly string[];
+  /** The latest claim of an HTTP agent, in ms since 1970. Such an agent has no consumer between its claims. */
+  readonly claimedAt?: number;
+  readonly failure?: SubscriptionFailure;
+}
+
+export interface SubscriptionChange {
+  readonly bound?: readonly string[];
+  readonly unbound?: readonly string[];
+  readonly added?: ReadonlyMap<string, readonly string[]>;
+  readonly used?: { readonly patterns: readonly string[]; readonly at: number };
+  readonly unwanted?: readonly string[];
+  readonly claimedAt?: number;
+  readonly failure?: SubscriptionFailure;
+}
 
 type Field = readonly [name: string, value: string];
 

@@ -4,7 +4,7 @@ import { subscriptionQueue } from '../../../base/bus/topology.js';
 import type { CoreInstance } from '../../instance.js';
 import type { SubscriptionState } from './contract.js';
 import { SubscriptionInUse, SubscriptionNotFound } from './errors.js';
-import type { StoredSubscription } from './redis-store.js';
+import type { StoredSubscription } from './fields.js';
 import { SubscriptionQueue } from './subscription-queue.js';
 
 /** How often the claims of an HTTP agent are recorded. */

@@ -6,34 +6,15 @@ import { type Command, writeAll } from '../../../base/redis/commands.js';
 import { loadScript, runScript } from '../../../base/redis/script.js';
 import { withStoreErrors } from '../../../base/redis/store-errors.js';
 import type { CoreKeys } from '../../catalog.js';
-import type { SubscriptionFailure } from './contract.js';
-import { fieldChanges, isFieldOf, knownField, readFields } from './fields.js';
+import {
+  fieldChanges,
+  isFieldOf,
+  knownField,
+  readFields,
+  type StoredSubscription,
+  type SubscriptionChange,
+} from './fields.js';
 import { matchesAny } from './releases.js';
-
-export interface StoredSubscription {
-  readonly name: string;
-  /** Sorted. */
-  readonly patterns: readonly string[];
-  /** By pattern that a release has added: the patterns of the releases before it. It outlasts the binding. */
-  readonly added?: ReadonlyMap<string, readonly string[]>;
-  /** By pattern: when a subscriber with it last ran, in ms since 1970. */
-  readonly usedAt?: ReadonlyMap<string, number>;
-  /** Bound patterns that are removed once no subscriber uses them. */
-  readonly unwanted?: readonly string[];
-  /** The latest claim of an HTTP agent, in ms since 1970. Such an agent has no consumer between its claims. */
-  readonly claimedAt?: number;
-  readonly failure?: SubscriptionFailure;
-}
-
-export interface SubscriptionChange {
-  readonly bound?: readonly string[];
-  readonly unbound?: readonly string[];
-  readonly added?: ReadonlyMap<string, readonly string[]>;
-  readonly used?: { readonly patterns: readonly string[]; readonly at: number };
-  readonly unwanted?: readonly string[];
-  readonly claimedAt?: number;
-  readonly failure?: SubscriptionFailure;
-}
 
 /** While a durable queue receives one of these events, the store keeps it until it is confirmed (replies/owed-events.ts). */
 const OWED_EVENTS = [

@@ -4,7 +4,7 @@
 // patterns that it adds are not for the earlier release. Any other subscribers share the events of all their patterns.
 import { primaryNamesOf } from '../../../base/wire/events.js';
 import { matchesTopic } from '../events/rules.js';
-import type { StoredSubscription } from './redis-store.js';
+import type { StoredSubscription } from './fields.js';
 
 /** What a handler was written for. */
 export interface Interest {

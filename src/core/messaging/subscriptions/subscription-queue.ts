@@ -17,7 +17,7 @@ import type { CoreInstance } from '../../instance.js';
 import { grantHint } from '../../permissions.js';
 import { announceSubscriber } from '../events/publish.js';
 import type { SubscriptionFailure } from './contract.js';
-import type { StoredSubscription } from './redis-store.js';
+import type { StoredSubscription } from './fields.js';
 import { additions, isLater, matchesAny } from './releases.js';
 
 /** The binding for retries goes with the queue, which another process may delete and create again. */

@@ -5,27 +5,16 @@ import { onAbort } from '../../../base/async/on-abort.js';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { lastOfFull } from '../../../base/paging.js';
 import { readList } from '../../../base/read-list.js';
-import { type Duration, plainTimes } from '../../../base/time/temporal.js';
+import { plainTimes } from '../../../base/time/temporal.js';
 import { checkOptions, type NamesOf } from '../../../base/validation/options.js';
 import { validate } from '../../../base/validation/validate.js';
 import { currentWork } from '../../context/running-work.js';
 import type { CoreInstance } from '../../instance.js';
 import { currentActor } from '../../journal/actor.js';
-import { type Lock, type LockMode, lockModes, lockName } from './contract.js';
-import type { AcquireOptions, HeldLock, LockHolder } from './keeper.js';
+import { type Lock, lockModes, lockName } from './contract.js';
+import type { AcquireOptions, HeldLock, LockHolder, LockOptions } from './keeper.js';
 import { freeLocks, toLock } from './manage.js';
 import { checkTime } from './rules.js';
-
-export interface LockOptions {
-  /** 'exclusive' (default): a single holder. 'shared': held together with other 'shared' holders. */
-  readonly mode?: LockMode;
-  /** How long to wait, in ms, before rejecting with LOCK_HELD. 0: do not wait. Default: no limit. */
-  readonly waitMs?: Duration;
-  /** The lock expires after this many ms unless extended. Default: held until it is released or its process exits. */
-  readonly ttlMs?: Duration;
-  /** Aborts the wait, which then rejects with the signal's reason. */
-  readonly signal?: AbortSignal;
-}
 
 export interface LockQuery {
   /** Locks of this type: 'env' for 'env:production'. */

@@ -10,7 +10,6 @@ import type { PriorityClass } from '../../../base/priority.js';
 import type { Cancel, Clock, Names } from '../../../base/time/clock.js';
 import { type Duration, plainTime } from '../../../base/time/temporal.js';
 import type { Emitter } from '../../emitter.js';
-import type { LockOptions } from './client.js';
 import type { LockMode } from './contract.js';
 import { Deadlock } from './errors.js';
 import type { LockStore } from './redis-store.js';
@@ -24,6 +23,17 @@ import {
   type NoticeConnection,
   type TicketState,
 } from './store.js';
+
+export interface LockOptions {
+  /** 'exclusive' (default): a single holder. 'shared': held together with other 'shared' holders. */
+  readonly mode?: LockMode;
+  /** How long to wait, in ms, before rejecting with LOCK_HELD. 0: do not wait. Default: no limit. */
+  readonly waitMs?: Duration;
+  /** The lock expires after this many ms unless extended. Default: held until it is released or its process exits. */
+  readonly ttlMs?: Duration;
+  /** Aborts the wait, which then rejects with the signal's reason. */
+  readonly signal?: AbortSignal;
+}
 
 /** While a request is waiting, poll at this interval in case a notice was lost. */
 const POLL_MS = 2000;

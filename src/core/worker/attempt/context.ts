@@ -10,8 +10,7 @@ import type { BreakerOptions } from '../../policies/breakers/dependency-call.js'
 import type { Amounts, ReserveOptions } from '../../policies/budgets/contract.js';
 import type { Reservation } from '../../policies/budgets/reservations.js';
 import type { UsageOptions } from '../../policies/costs/contract.js';
-import type { LockOptions } from '../../policies/locks/client.js';
-import type { HeldLock } from '../../policies/locks/keeper.js';
+import type { HeldLock, LockOptions } from '../../policies/locks/keeper.js';
 import type { Client } from '../../ports/client.js';
 import type { Handoff } from '../../ports/handoffs/contract.js';
 import type { Vote } from '../../ports/votes/contract.js';

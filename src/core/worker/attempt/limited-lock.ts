@@ -1,8 +1,7 @@
 // context.lock() of a plain handler. A later run must not take the other branch of `waitMs`; see caught-failures.ts.
 
 import { propertyOf } from '../../../base/errors/record.js';
-import type { LockOptions } from '../../policies/locks/client.js';
-import type { HeldLock } from '../../policies/locks/keeper.js';
+import type { HeldLock, LockOptions } from '../../policies/locks/keeper.js';
 import type { Client } from '../../ports/client.js';
 import type { RecordedCalls } from './recorded-calls.js';
 

@@ -2,23 +2,36 @@
 //
 // Invariant: the updates take at most a fixed multiple of the sub-agent's chunks, and depend on nothing but those.
 import { MessageBuilder, type UiChunk } from './builder.js';
-import type { Emitted, UiMessage } from './ui-message.js';
+import type { Origin } from './passages.js';
+
+export interface Emitted extends Origin {
+  readonly data: unknown;
+  /** The tool call in which a sub-agent has emitted it. */
+  readonly under?: string | undefined;
+}
+
+/** Translates the sub-agent's chunks, as ui-message.ts does for those of the outer agent. */
+interface Translator {
+  add(chunk: Emitted): UiChunk[];
+  flush(): UiChunk[];
+  close(status: 'cancelled'): UiChunk[];
+}
 
 /** Each character of a chunk pays for this many characters of updates. */
 const FACTOR = 8;
 /** Deltas leave credit for this many updates, so that the chunks before a pause, such as a tool call, are shown. */
 const RESERVED_UPDATES = 3;
 
-export class SubAgent {
-  readonly message: UiMessage;
+export class SubAgent<Message extends Translator> {
+  readonly message: Message;
   readonly #toolCallId: string;
   readonly #builder = new MessageBuilder();
   #credit = 0;
-  /** Of the last update. */
+  /** The length of the last update, in characters. */
   #size = 0;
   #hasChanged = false;
 
-  constructor(toolCallId: string, message: UiMessage) {
+  constructor(toolCallId: string, message: Message) {
     this.#toolCallId = toolCallId;
     this.message = message;
   }

@@ -8,18 +8,12 @@ import type { EndEntry } from '../../../core/data/output/contract.js';
 import { GAP, omitted, TOO_LARGE } from '../../../core/data/output/markers.js';
 import { toolNameOf, type UiChunk, type UiPart } from './builder.js';
 import { CLOSING_TEXTS, closingChunks } from './closing.js';
-import { type Origin, Passages } from './passages.js';
-import { SubAgent } from './sub-agent.js';
+import { Passages } from './passages.js';
+import { type Emitted, SubAgent } from './sub-agent.js';
 import { ELLIPSIS, Texts } from './texts.js';
 import { isResult, isUiChunk } from './ui-chunk.js';
 
-export type { UiChunk };
-
-export interface Emitted extends Origin {
-  readonly data: unknown;
-  /** The tool call in which a sub-agent has emitted it. */
-  readonly under?: string | undefined;
-}
+export type { Emitted, UiChunk };
 
 interface Approval {
   readonly data: Readonly<Record<string, unknown>>;
@@ -50,7 +44,7 @@ export class UiMessage {
   /** The parts of the tool calls that have no result. */
   readonly #calls = new Map<unknown, UiPart>();
   /** By tool call. */
-  readonly #agents = new Map<string, SubAgent>();
+  readonly #agents = new Map<string, SubAgent<UiMessage>>();
   /** By tool call. Those of sub-agents are parts of the outermost message, so all share its map. */
   readonly #approvals: Map<unknown, Approval>;
   readonly #isNested: boolean;

@@ -3,9 +3,11 @@
 // The first arguments are the parameters of the path, in order. Any other argument or option fills the field of its
 // name, so --dry-run fills dry_run. A <duration> fills NAME_ms or NAME_seconds, and <json> may name a file or stdin.
 // A value that does not fit its field is passed through, for the schema to reject.
+
 import { z } from 'zod';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
+import { count } from '../../../base/wording.js';
 import { checked, type Operation, type StoreQuery } from '../../operations/operation.js';
 import { readDuration, readInput } from '../input/option-values.js';
 import type { Command, Options } from './command.js';
@@ -69,7 +71,7 @@ export function readGiven<In>(command: Command, operation: Operation<In> | Store
     }
   }
   try {
-    return checked(operation, fields, 'The input');
+    return checked(operation, fields, 'The input', (issue) => ({ ...issue, message: problemOf(issue) }));
   } catch (error) {
     throw withLabel(error, labels);
   }
@@ -119,6 +121,22 @@ function withField(fields: Fields | undefined, [key = '', ...rest]: readonly str
   return { ...fields, [key]: rest.length === 0 ? value : withField(fields?.[key] as Fields | undefined, rest, value) };
 }
 
+/** zod describes types and bounds to a programmer, but the user has typed a word. A schema's own message stays. */
+function problemOf(issue: z.core.$ZodIssue): string {
+  if (!/^(Invalid (input|option)|Too (small|big))/.test(issue.message)) return issue.message;
+  if (issue.code === 'invalid_value') return `it must be one of ${issue.values.join(', ')}`;
+  if (issue.code === 'invalid_type' && issue.expected === 'int') return 'it must be a whole number';
+  if (issue.code === 'invalid_type' && issue.expected === 'number') return 'it must be a number';
+  if (issue.code !== 'too_small' && issue.code !== 'too_big') return issue.message;
+  const [inclusive, exclusive, bound] =
+    issue.code === 'too_small' ? ['at least', 'more than', issue.minimum] : ['at most', 'less than', issue.maximum];
+  const relation = issue.inclusive ? inclusive : exclusive;
+  if (issue.origin === 'string') return `it must have ${relation} ${count(Number(bound), 'character')}`;
+  if (issue.origin === 'array') return `it must have ${relation} ${count(Number(bound), 'value')}`;
+  const unit = /_(ms|seconds)$/.exec(String(issue.path.at(-1)))?.[1];
+  return `it must be ${relation} ${bound}${unit === undefined ? '' : ` ${unit}`}`;
+}
+
 /** Restates a failed validation for the argument or option that has caused its first issue, if there is one. */
 function withLabel(error: unknown, labels: ReadonlyMap<string, string>): unknown {
   if (!(error instanceof MusterError)) return error;
@@ -127,9 +145,10 @@ function withLabel(error: unknown, labels: ReadonlyMap<string, string>): unknown
   if (issue === undefined) return error;
   const path = issue.path.join('.');
   for (const [field, label] of labels) {
-    if (path === field) return InvalidInput(label, issue.message, { details });
-    if (path.startsWith(`${field}.`))
-      return InvalidInput(label, `${path.slice(field.length + 1)}: ${issue.message}`, { details });
+    if (path !== field && !path.startsWith(`${field}.`)) continue;
+    const inner = path.slice(field.length + 1);
+    // The user has not numbered the values of a repeated option.
+    return InvalidInput(label, /^\d*$/.test(inner) ? issue.message : `${inner}: ${issue.message}`, { details });
   }
   return error;
 }

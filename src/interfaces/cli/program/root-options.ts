@@ -1,4 +1,4 @@
-// Declares the options of commands that start a tree of tasks. input/root-options.ts reads them.
+// Declares the options of commands that start a tree of tasks. input/task-options.ts reads them.
 import { type Command, collect } from './command.js';
 
 /** `what`: the root, such as 'the workflow'. */

@@ -5,7 +5,7 @@ import { connect as connectSocket } from 'node:net';
 import type { Redis } from 'ioredis';
 import { type Keys, keysFor } from '../../../app/catalog.js';
 import type { Client } from '../../../app/client/client.js';
-import { type ConnectOptions, connectAs } from '../../../app/client/connect.js';
+import { connectAs } from '../../../app/client/connect.js';
 import { openPartitions, type Partitions } from '../../../app/client/partitions.js';
 import { journalOf, redisStores, type StoreReader, type Stores } from '../../../app/stores.js';
 import { reason } from '../../../base/bus/amqp-errors.js';
@@ -170,7 +170,7 @@ export function readPartitions(config: Config, redis: Redis, postgres?: Postgres
  */
 export async function withClient<T>(
   work: (client: Client) => Promise<T>,
-  settings?: ConnectOptions['settings'],
+  { settings, onlySubmits }: Pick<Parameters<typeof connectAs>[1], 'settings' | 'onlySubmits'> = {},
 ): Promise<T> {
   const config = liveConfig();
   // Fail fast on a closed port; the client would retry for ten seconds.
@@ -178,6 +178,7 @@ export async function withClient<T>(
   // A command in a service's container inherits its level, and `info` would repeat the command's output as log lines.
   const level = config.MUSTER_LOG_LEVEL;
   const client = await connectAs('cli', {
+    onlySubmits,
     settings: { ...settings, MUSTER_LOG_LEVEL: level === 'info' ? 'warn' : level },
   });
   // Disable the client's warning about unoffered capabilities. Commands print their own.

@@ -1,6 +1,7 @@
 // Makes managers, APIs and agents started from the command line wait for RabbitMQ and Redis instead of exiting. Without
 // a supervisor such as systemd or Kubernetes, nothing would restart them.
 
+import { waitToStart } from '../../../app/client/wait-to-start.js';
 import { retryCall } from '../../../base/async/retry-call.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
 import { errorMessage } from '../../../base/errors/record.js';
@@ -8,6 +9,7 @@ import { fromEnvironment, loadConfig } from '../../../base/process/config.js';
 import { systemClock } from '../../../base/time/clock.js';
 import { formatDuration } from '../../../base/time/duration.js';
 import type { Output } from '../output/output.js';
+import type { Action } from '../program/command.js';
 import { checkBroker, checkStore } from './connections.js';
 import { exitOnInterrupt, type Interruption } from './end-signals.js';
 
@@ -59,3 +61,15 @@ export async function checkServers(): Promise<void> {
 }
 
 const isUnreachable = (error: unknown): boolean => error instanceof MusterError && UNREACHABLE.includes(error.code);
+
+/**
+ * For a command that prepares an installation. It runs in a container, and so waits and logs like the other processes.
+ * `action` must be safe to repeat.
+ */
+export const setupStep =
+  (action: Action): Action =>
+  (output, words, options, command) => {
+    output.belongsToLog();
+    const run = async () => (await action(output, words, options, command)) ?? undefined;
+    return waitsToStart() ? waitToStart({ config: loadConfig(), component: 'setup', metricsPort: 0 }, run) : run();
+  };

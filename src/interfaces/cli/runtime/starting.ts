@@ -8,13 +8,17 @@ import { readTenant } from '../input/option-values.js';
 import { type Options, text } from '../program/command.js';
 import { withClient } from './connections.js';
 
-export function withStartingClient<T>(options: Options, work: (client: Client) => Promise<T>): Promise<T> {
+export function withStartingClient<T>(
+  options: Options,
+  work: (client: Client) => Promise<T>,
+  how?: Parameters<typeof withClient>[1],
+): Promise<T> {
   const tenant = readTenant(text(options, 'tenant'));
   return withClient(async (client) => {
     await checkStart(options, client);
     if (tenant === undefined) return work(client);
     return work(client.onBehalfOf({ traceparent: newTraceparent(client.instance.ports.random, true), tenant }));
-  });
+  }, how);
 }
 
 /** Rejects with INVALID_CONFIG or INVALID_INPUT. */

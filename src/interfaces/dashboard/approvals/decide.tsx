@@ -1,12 +1,16 @@
 // Sends a decision, and reports what became of it.
+
 import type { EarlierDecision } from '../../../modules/views/approvals/contract.js';
+import type { TaskDetails } from '../../../modules/views/details/contract.js';
+import { taskRequests } from '../../../modules/views/details/requests.js';
+import type { Execution } from '../../../modules/views/executions/contract.js';
 import { call, isUncertain, Problem } from '../api.js';
 import { Action, formatTime } from '../components.js';
+import { useLoad } from '../load.js';
 import { report } from '../result.js';
 import { at } from '../router.js';
 import { type Answer, callOf, type Request, wordingOf } from './answer.js';
 import { recount } from './count.js';
-import { Acceptance } from './outcome.js';
 
 const MAX_QUOTED = 120;
 
@@ -63,4 +67,21 @@ export async function decide(
   else report({ text: `${answer.isApproved ? 'Approved' : 'Refused'}: ${subject}`, link });
   recount();
   onDecided();
+}
+
+/**
+ * Shows whether the code has accepted the data of the approval with the key `question`. That code checks the data, so only
+ * its record can say "approved".
+ */
+function Acceptance({ subject, task, question }: Readonly<Record<'subject' | 'task' | 'question', string>>) {
+  const { data: details } = useLoad<TaskDetails>(taskRequests(task).details.path);
+  const { data: execution } = useLoad<Execution>(`/api/v1/tasks/${encodeURIComponent(task)}/execution`);
+  const open = details?.questions.find(({ key }) => key === question);
+  const step = execution?.nodes.findLast(
+    ({ id, kind, task: owner }) =>
+      kind === 'approval' && owner === task && (id === `${task}#${question}` || id.endsWith(`:${question}`)),
+  );
+  if (open?.rejected !== undefined)
+    return <span class="state dead">Not approved, and asked again: {open.rejected}</span>;
+  return <>{`${step?.outcome === 'approved' ? 'Approved' : 'Sent, but not yet accepted'}: ${subject}`}</>;
 }

@@ -1,16 +1,17 @@
 // One page of a filtered list, with the links to other pages. It reports "no match" only after a complete search.
+
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
+import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
 import { get } from '../api.js';
 import { WithData } from '../components.js';
 import { count } from '../format.js';
 import { useLoad } from '../load.js';
-import { address } from '../router.js';
-import { currentTenant } from '../scope/scope.js';
+import { address, at } from '../router.js';
+import { currentTenant, isTenant, letterFilters, listUrl } from '../scope/scope.js';
 import type { Page } from '../types.js';
-import { apiQuery, type Filter } from './filters.js';
-import { MatchingLetters } from './matching-letters.js';
+import { apiQuery, type Filter, valuesOf } from './filters.js';
 
 const PAGE_SIZE = 50;
 /** The API searches a limited range per request. After this many, the user is asked to continue. */
@@ -87,5 +88,23 @@ export function Results<T>({ path, filters, urlOf, none, children }: ResultsProp
         </>
       )}
     </WithData>
+  );
+}
+
+/** Lists the dead letters that match a search without results. A message that was refused has never become a task. */
+function MatchingLetters({ filters }: { readonly filters: readonly Filter[] }) {
+  const [text] = isTenant() ? [] : valuesOf(filters, 'text');
+  const { capability } = letterFilters();
+  const { data } = useLoad<Page<DeadLetter>>(text && listUrl('/api/v1/dead-letters', { capability, text, limit: 10 }));
+  if (!data?.items.length) return null;
+  return (
+    <ul class="plain" aria-label="Matching dead letters">
+      {data.items.map(({ id, error }) => (
+        <li key={id}>
+          <a href={at(['failures'], { capability, letter: id })}>Dead letter {id}</a>{' '}
+          <span class="soft">{error.message}</span>
+        </li>
+      ))}
+    </ul>
   );
 }

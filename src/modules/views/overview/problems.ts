@@ -1,6 +1,7 @@
 // The one list of the installation's problems, which `muster status`, `muster doctor`, the dashboard, the managers' logs
 // and the metric `muster_problems` show.
 
+import { sum } from '../../../base/counts.js';
 import type { Config } from '../../../base/process/config.js';
 import { shellQuote } from '../../../base/shell-quote.js';
 import { isoTime } from '../../../base/time/clock.js';
@@ -10,10 +11,9 @@ import { pausesWork, type RecoveryState, STAGES } from '../../../core/ports/reco
 import { STALL_ADVICE } from '../../../core/registry/stalls.js';
 import { failedPublish } from '../../../core/worker/outages/alarms.js';
 import { latestWait } from '../../../core/worker/outages/waits.js';
+import type { OutboxReading } from '../../database/outbox/state.js';
 import { readOutbox } from '../../database/outbox/state.js';
-import { archiveProblems } from './archive.js';
 import { overflowProblems, waitlistProblems } from './full-backlogs.js';
-import { outboxProblems } from './outbox.js';
 import type { OverviewStores } from './ports.js';
 import { postgresProblems } from './postgres.js';
 import type { ServerProblem } from './server-rules.js';
@@ -170,4 +170,43 @@ function recoveryProblem({ stage, checked }: RecoveryState): ServerProblem {
     effect: `${pausesWork(stage) ? 'no task starts' : 'work continues, but lists may be incomplete'}; ${progress}`,
     next: 'wait; if there is no progress, check that a manager runs and reaches PostgreSQL',
   };
+}
+
+/** Archiving normally lags by a second or two. */
+const MAX_ARCHIVE_LAG_MS = 60_000;
+
+/** Reports finished work that is not leaving Redis. */
+export async function archiveProblems({ archives = [] }: Pick<OverviewStores, 'archives'>): Promise<ServerProblem[]> {
+  const counts = await Promise.all(archives.map((archive) => archive.overdue(MAX_ARCHIVE_LAG_MS)));
+  const overdue = sum(counts);
+  if (overdue === 0) return [];
+  return [
+    {
+      check: 'archive',
+      cause: `${overdue.toLocaleString('en-US')} finished ${overdue === 1 ? 'run is' : 'runs are'} overdue for the archive`,
+      effect: 'Redis keeps them, and grows',
+      next: 'check that a manager runs and reaches PostgreSQL; if the number falls, it is catching up',
+    },
+  ];
+}
+
+/** This is twice the default lease, after which another manager takes over a batch. */
+const MAX_OUTBOX_LAG_MS = 30_000;
+
+/** Reports committed work that is not leaving the outbox. */
+function outboxProblems({ state, failure }: OutboxReading): ServerProblem[] {
+  const about = { check: 'outbox', effect: 'tasks and events that the application has committed do not start' };
+  if (failure !== undefined)
+    return [
+      { ...about, cause: failure, next: 'check MUSTER_OUTBOX_URL, here and on the managers', isUnavailable: true },
+    ];
+  if (state === undefined || state.lag_ms <= MAX_OUTBOX_LAG_MS) return [];
+  const cause = `Rows have waited in the outbox for over ${MAX_OUTBOX_LAG_MS / 1000} s`;
+  return [
+    {
+      ...about,
+      cause,
+      next: "unless they wait at a cap, check that a manager runs with MUSTER_OUTBOX_URL, and search its log for 'outbox'",
+    },
+  ];
 }

@@ -1,9 +1,9 @@
 // client.costs() and context.spend(), in memory.
 
+import { joinStores } from '../../../../src/app/join-stores.js';
 import { StoreUnavailable } from '../../../../src/base/errors/errors.js';
 import { DAY_MS, dayOf } from '../../../../src/core/policies/costs/rules.js';
 import { agent, type Client, capability, connect, type RunningAgent } from '../../../../src/index.js';
-import { joinStores } from '../../../../src/modules/storage/partitions/join-stores.js';
 import { newStores } from '../../../support/embedded.js';
 import { aCharge } from './store.suite.js';
 

@@ -6,7 +6,7 @@ import { Postgres } from '../../../../src/base/postgres/client.js';
 import { openRedis } from '../../../../src/base/redis/client.js';
 import { mergeSome } from '../../../../src/core/data/output/merger.js';
 import { Chance } from '../../../../src/interfaces/testing/index.js';
-import { archiveProblems } from '../../../../src/modules/views/overview/archive.js';
+import { archiveProblems } from '../../../../src/modules/views/overview/problems.js';
 import { describeWithPostgres } from '../../../support/postgres.js';
 import { RedisProxy } from '../../../support/redis-proxy.js';
 import { seedOr } from '../../../support/seeds.js';

@@ -23,7 +23,7 @@ import { readRosterFile } from '../../input/roster-file.js';
 import { type Output, paint } from '../../output/output.js';
 import { type Args, type Options, text } from '../../program/command.js';
 import { withRedis, withStores } from '../../runtime/connections.js';
-import { setupStep } from '../../runtime/setup-step.js';
+import { setupStep } from '../../runtime/retry-while-unreachable.js';
 import { planRoles } from './postgres-roles.js';
 import { RedisUserChanges } from './redis-users.js';
 import { type Secrets, withSecrets, writePrivateFile } from './secrets-file.js';

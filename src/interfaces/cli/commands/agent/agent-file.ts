@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url';
 import { type AgentDefinition, agent } from '../../../../app/agent/define.js';
 import { errorMessage } from '../../../../base/errors/record.js';
 import type { Offer } from '../../../../core/worker/capability.js';
-import { fileNotRun } from './file-not-run.js';
+import { fileNotRun } from './find-file.js';
 import { manifestOf } from './report-imports.js';
 
 /** `id`: the agent id, if the file exports only handlers. Throws FILE_NOT_RUN with advice on fixing the file. */

@@ -71,7 +71,7 @@ function reportMissing(specifier: string, parent: string | undefined, error: unk
     : (pathOf(specifier) ?? pathOf(named));
   if (path === undefined) return;
   const real = withoutLinks(path);
-  // TypeScript imports prompt.ts as prompt.js.
+  // TypeScript imports 'prompt.ts' as 'prompt.js'.
   const stem = real.replace(/\.[cm]?jsx?$/, '');
   report(real);
   for (const extension of EXTENSIONS) {

@@ -9,8 +9,7 @@ import type { WaitingApproval } from '../../../../modules/views/tasks/contract.j
 import { listDecisions } from '../../../operations/approvals.js';
 import { listWaitingApprovals } from '../../../operations/tasks.js';
 import { readCount, readTenant } from '../../input/option-values.js';
-import { namedTable } from '../../output/named-table.js';
-import { type Output, table } from '../../output/output.js';
+import { namedTable, type Output, table } from '../../output/output.js';
 import { type Args, type Options, text } from '../../program/command.js';
 import { withStores } from '../../runtime/connections.js';
 import { collectPages } from '../../runtime/pages.js';

@@ -11,7 +11,7 @@ import { offers } from '../../../../core/registry/contract.js';
 import { rootOptions } from '../../../../core/tasks/client.js';
 import type { TaskOutcome } from '../../../../core/tasks/contract.js';
 import { asInteger, readDuration } from '../../input/option-values.js';
-import { readRootOptions } from '../../input/root-options.js';
+import { readRootOptions } from '../../input/task-options.js';
 import { type Output, painted } from '../../output/output.js';
 import { type Action, type Options, optional, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';

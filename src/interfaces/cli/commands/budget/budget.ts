@@ -1,7 +1,7 @@
 // `muster budget raise`: raises the limits of a budget.
 
 import { raiseBudget } from '../../../operations/budgets.js';
-import { readAmounts } from '../../input/budget-options.js';
+import { readAmounts } from '../../input/task-options.js';
 import { performs } from '../../program/performs.js';
 
 export const budgetRaise = performs(

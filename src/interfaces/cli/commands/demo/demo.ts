@@ -13,6 +13,7 @@ import { connect } from '../../../../app/client/connect.js';
 import { loadConfig } from '../../../../base/process/config.js';
 import { formatDuration } from '../../../../base/time/duration.js';
 import { isFinal, type Task } from '../../../../core/tasks/contract.js';
+import { stateName } from '../../../../core/tasks/rules/state-names.js';
 import { ReferenceFailure } from '../../../../integrations/repositories/errors.js';
 import { renderWaterfall, waterfall } from '../../../../modules/views/tasks/rules/waterfall.js';
 import { type Fleet, startFleet } from '../../fleet/fleet.js';
@@ -25,7 +26,6 @@ import { exitOnInterrupt, type Interruption, listenForInterrupt, untilInterrupte
 import { sampleAgentIds, samples } from '../../samples/load.js';
 import { addressesFromEnvironment, addressLines } from '../up/up.js';
 import { type ChosenRepository, createDemoRepository, openUserRepository } from './repository.js';
-import { summaryLines } from './summary.js';
 
 const MAX_FILES = 14;
 const POLL_MS = 120;
@@ -248,4 +248,20 @@ function nextSteps(id: string, fleet: Fleet): string[] {
     '',
     'Ctrl-C stops everything.',
   ];
+}
+
+/** One or more lines per task; the first begins with the task's name. */
+function summaryLines(tasks: readonly Task[]): string[] {
+  return tasks.flatMap((task) => {
+    const lines = task.status === 'completed' ? samples().describeResult(task, formatDuration) : [failureLine(task)];
+    return lines.map((line, i) => `${paint.bold((i === 0 ? titleOf(task) : '').padEnd(9))} ${oneLine(line)}`);
+  });
+}
+
+function titleOf({ key }: Task): string {
+  return `${key.charAt(0).toUpperCase()}${key.slice(1)}`;
+}
+
+function failureLine(task: Task): string {
+  return `${stateName(task.status)} (${task.reason ?? 'no reason given'})${task.error === undefined ? '' : `: ${task.error.message}`}`;
 }

@@ -12,7 +12,7 @@ import { patternNames, patternOf, patternText } from '../../../../modules/automa
 import { checkedInput } from '../../../../modules/automation/patterns/run-patterns.js';
 import { readDuration, readInputOnce } from '../../input/option-values.js';
 import { readDocument } from '../../input/read-document.js';
-import { readRootOptions } from '../../input/root-options.js';
+import { readRootOptions } from '../../input/task-options.js';
 import { warnIfAbsent, warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, table } from '../../output/output.js';
 import { type Args, type Options, text } from '../../program/command.js';

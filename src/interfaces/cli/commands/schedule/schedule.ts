@@ -26,8 +26,7 @@ import {
   readPriority,
   readTenant,
 } from '../../input/option-values.js';
-import { readRequires } from '../../input/requires.js';
-import { readRootOptions } from '../../input/root-options.js';
+import { readRequires, readRootOptions } from '../../input/task-options.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, paint, painted, pairs, table } from '../../output/output.js';
 import { type Args, type Options, optional, text } from '../../program/command.js';

@@ -1,5 +1,6 @@
 // `muster submit`: submits a task. With --wait it waits for the result and prints it, and with --stream its output.
 
+import type { Client } from '../../../../app/client/client.js';
 import { storeReader } from '../../../../app/stores.js';
 import { type RetryPolicy, retryPolicy } from '../../../../base/async/retry.js';
 import { InvalidInput } from '../../../../base/errors/errors.js';
@@ -20,9 +21,7 @@ import {
   readTaskId,
   readTenant,
 } from '../../input/option-values.js';
-import { readRequires } from '../../input/requires.js';
-import { readRootOptions } from '../../input/root-options.js';
-import { readUnique } from '../../input/unique-options.js';
+import { readRequires, readRootOptions, readUnique } from '../../input/task-options.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, painted } from '../../output/output.js';
 import { StreamPrinter } from '../../output/stream-printer.js';
@@ -39,7 +38,7 @@ export async function submit(output: Output, [word, given]: Args, options: Optio
   const how = readOptions(options);
   const timeoutMs = readDuration(text(options, 'waitTimeout') ?? '5m', '--wait-timeout');
   const input = readInputOnce(given, text(options, 'input'));
-  return withStartingClient(options, async (client) => {
+  const run = async (client: Client): Promise<number> => {
     const { id, deduplicated } = await client.submit(capability, input, how);
     const replaced = options.debounce === undefined ? '' : ' Its input was replaced.';
     if (deduplicated) output.note(`No new task was stored, since task ${id} has this unique key.${replaced}`);
@@ -80,7 +79,8 @@ export async function submit(output: Output, [word, given]: Args, options: Optio
       return show(output, printer, await client.outcome(id));
     }
     return show(output, printer, outcome);
-  });
+  };
+  return withStartingClient(options, run, { onlySubmits: true });
 }
 
 function show(output: Output, printer: StreamPrinter | undefined, outcome: TaskOutcome): number {

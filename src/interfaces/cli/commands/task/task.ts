@@ -48,8 +48,7 @@ import { readCount, readTaskId, readTenant } from '../../input/option-values.js'
 import { reportCancelled } from '../../output/cancelled.js';
 import { errorPairs } from '../../output/error-lines.js';
 import { lastLinesText } from '../../output/log-lines.js';
-import { namedTable } from '../../output/named-table.js';
-import { columns, type Output, paint, painted, pairs, table } from '../../output/output.js';
+import { columns, namedTable, type Output, paint, painted, pairs, table } from '../../output/output.js';
 import { type Args, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { performs } from '../../program/performs.js';

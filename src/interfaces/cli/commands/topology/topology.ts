@@ -24,7 +24,7 @@ import { journaled } from '../../../operations/journaled.js';
 import { readRosterFile } from '../../input/roster-file.js';
 import { text } from '../../program/command.js';
 import { liveConfig, withClient } from '../../runtime/connections.js';
-import { setupStep } from '../../runtime/setup-step.js';
+import { setupStep } from '../../runtime/retry-while-unreachable.js';
 
 /** Rejects if a queue or exchange exists with different settings, and leaves it unchanged. */
 export const topologyApply = setupStep(async (output, _words, options) => {
@@ -76,7 +76,7 @@ export const topologyApply = setupStep(async (output, _words, options) => {
  */
 async function asDeclarer(work: (client: Client) => Promise<void>): Promise<void> {
   try {
-    await withClient(work, { MUSTER_TOPOLOGY: 'create' });
+    await withClient(work, { settings: { MUSTER_TOPOLOGY: 'create' } });
   } catch (cause) {
     if (!isBrokerDenial(cause) || liveConfig().MUSTER_TOPOLOGY === 'create') throw cause;
     await withClient(work).catch((error) => {

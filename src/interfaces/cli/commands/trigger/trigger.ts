@@ -10,9 +10,7 @@ import type { Trigger } from '../../../../modules/automation/triggers/contract.j
 import { checked, perform } from '../../../operations/operation.js';
 import { listTriggers, setTrigger, showTrigger, testTrigger } from '../../../operations/triggers.js';
 import { asNumber, readDuration, readInput, readName, readPriority } from '../../input/option-values.js';
-import { readRequires } from '../../input/requires.js';
-import { readRootOptions } from '../../input/root-options.js';
-import { readUnique } from '../../input/unique-options.js';
+import { readRequires, readRootOptions, readUnique } from '../../input/task-options.js';
 import { dashboardUrl, knownApi } from '../../output/dashboard-address.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
 import { type Output, painted, pairs, table } from '../../output/output.js';

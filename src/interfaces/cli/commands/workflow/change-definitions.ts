@@ -1,6 +1,14 @@
 // Defines `muster workflow check` and `muster workflow rehearse`.
 import { type Command, collect } from '../../program/command.js';
-import { withRecordOptions } from './record-options.js';
+
+/** Declares the options that select workflows, which `muster workflow export` also has. records.ts reads them. */
+export const withRecordOptions = (command: Command): Command =>
+  command
+    .option('--from <path>', 'read an export instead of the servers: a file, a directory, or - for stdin')
+    .option('--api <url>', 'read through the HTTP API, with the key in MUSTER_API_KEY')
+    .option('--type <name>', 'only this type; may be repeated', collect)
+    .option('--tenant <name>', 'only the work of this tenant')
+    .option('--id <workflow-id>', 'only this workflow; may be repeated', collect);
 
 export function registerChanges(workflow: Command): void {
   workflow

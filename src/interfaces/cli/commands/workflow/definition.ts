@@ -1,8 +1,7 @@
 // Defines the most common `muster workflow ...` commands. The others are generated from operations.
 import { type Command, collect } from '../../program/command.js';
 import { withRootOptions } from '../../program/root-options.js';
-import { registerChanges } from './change-definitions.js';
-import { withRecordOptions } from './record-options.js';
+import { registerChanges, withRecordOptions } from './change-definitions.js';
 
 export function registerWorkflows(program: Command): void {
   const workflow = program.command('workflow').description('start, inspect and control workflows');

@@ -16,7 +16,7 @@ import { type TriedTask, tryTask } from '../../../../integrations/changes/try-ta
 import { printable, write } from '../../output/output.js';
 import type { Options } from '../../program/command.js';
 import { agentsOf, loadModule } from '../agent/agent-file.js';
-import { fileNotRun } from '../agent/file-not-run.js';
+import { fileNotRun } from '../agent/find-file.js';
 import { type CheckJob, type Job, type JobMessage, MESSAGES_FD, type RehearseJob, type TryJob } from './job.js';
 import { openRecords, recordQueryOf, releaseOf } from './records.js';
 

@@ -22,7 +22,7 @@ import { type Output, printable, write } from '../../output/output.js';
 import { type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { exitOnInterrupt, listenForInterrupt } from '../../runtime/end-signals.js';
-import { exitedWhileLoading, fileNotRun } from '../agent/file-not-run.js';
+import { exitedWhileLoading, fileNotRun } from '../agent/find-file.js';
 import { openRecords, recordQueryOf, releaseOf } from './records.js';
 import { fileCrashed } from './run-job.js';
 

@@ -1,4 +1,4 @@
-// Opens the source of workflow records that the options of record-options.ts and the settings select.
+// Opens the source of workflow records that the options of change-definitions.ts and the settings select.
 import { InvalidInput, StoreUnreachable } from '../../../../base/errors/errors.js';
 import { TemporaryFile } from '../../../../base/files/temporary-file.js';
 import { fromEnvironment, loadConfig } from '../../../../base/process/config.js';

@@ -9,14 +9,13 @@ import { rehearsalPage } from '../../../../integrations/changes/rehearsal-page.j
 import { spentText } from '../../../../integrations/changes/rehearsal-summary.js';
 import { rehearsalText } from '../../../../integrations/changes/rehearsal-text.js';
 import { judgeRehearsal, type Share, type Thresholds } from '../../../../integrations/changes/thresholds.js';
-import { readAmounts } from '../../input/budget-options.js';
 import { quote, readCount } from '../../input/option-values.js';
+import { readAmounts } from '../../input/task-options.js';
 import type { Output } from '../../output/output.js';
 import { progressOf } from '../../output/progress.js';
 import { type Args, type Options, optional, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
-import { fileNotRun } from '../agent/file-not-run.js';
-import { findFile } from '../agent/find-file.js';
+import { fileNotRun, findFile } from '../agent/find-file.js';
 import type { RehearseJob } from './job.js';
 import { runJob } from './run-job.js';
 

@@ -8,7 +8,7 @@ import type { Readable } from 'node:stream';
 import { MusterError } from '../../../../base/errors/muster-error.js';
 import { EXITS } from '../../program/exits.js';
 import { exitOnInterrupt, listenForInterrupt } from '../../runtime/end-signals.js';
-import { exitedWhileLoading } from '../agent/file-not-run.js';
+import { exitedWhileLoading } from '../agent/find-file.js';
 import { typescriptFlags } from '../agent/typescript-flags.js';
 import { type Job, type JobMessage, type JobResults, MESSAGES_FD } from './job.js';
 

@@ -22,11 +22,10 @@ import {
   startWorkflow,
 } from '../../../operations/workflows.js';
 import { asInteger, readDuration, readInputOnce, readName, readPriority } from '../../input/option-values.js';
-import { readRootOptions } from '../../input/root-options.js';
+import { readRootOptions } from '../../input/task-options.js';
 import { reportCancelled } from '../../output/cancelled.js';
-import { namedTable } from '../../output/named-table.js';
 import { warnIfNoAgent } from '../../output/no-agent-warning.js';
-import { type Output, paint, painted, pairs } from '../../output/output.js';
+import { namedTable, type Output, paint, painted, pairs } from '../../output/output.js';
 import { type Args, type Command, type Options, text } from '../../program/command.js';
 import { EXITS } from '../../program/exits.js';
 import { NO_FIELD, readGiven } from '../../program/operation-input.js';

@@ -14,7 +14,8 @@ import { nameOf } from '../../../dead-letters/scan-queue.js';
 import { type QueuedLetter, walkQueue } from '../../../dead-letters/walk.js';
 import { deleteHistory, historyLines, refsIn, visitBlobs, withBlobs } from './belongings.js';
 import type { Fields } from './store.js';
-import { selected, type Visit } from './visit.js';
+import { selected } from './store.js';
+import type { Visit } from './visit.js';
 
 /** Only the message of a dead letter is sure to name its tenant, so this reads the queues, and then the index. */
 export async function visitLetters(visit: Visit): Promise<void> {

@@ -21,7 +21,8 @@ import { copyOf } from '../../../../core/queue/deliver/copy.js';
 import { unpack } from '../../../../core/queue/deliver/release-0.6/unpack.js';
 import type { Survey } from './stop.js';
 import type { Fields } from './store.js';
-import { selected, type Visit } from './visit.js';
+import { selected } from './store.js';
+import type { Visit } from './visit.js';
 
 const BATCH = 20;
 /** Before RabbitMQ 4.3, returning a message counts towards its delivery limit of 20. From here on, it is copied instead. */

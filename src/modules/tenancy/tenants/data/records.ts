@@ -10,7 +10,8 @@ import { tenantOf } from '../../../../core/policies/breakers/contract.js';
 import { NOTIFY_CAPABILITY } from '../../../../core/ports/reserved-names.js';
 import type { TenantHost } from '../ports.js';
 import type { Conversation, Fields } from './store.js';
-import { selected, type TenantVisit, type Visit } from './visit.js';
+import { selected } from './store.js';
+import type { TenantVisit, Visit } from './visit.js';
 
 const PAGE = 500;
 const COLLECT_MS = 60_000;

@@ -3,9 +3,34 @@ import type { Redis } from 'ioredis';
 import { cursorPages } from '../../../../base/cursor-pages.js';
 import { inBatches } from '../../../../base/in-batches.js';
 import { type Command, readAll, writeAll } from '../../../../base/redis/commands.js';
+import type { NamesOf } from '../../../../base/redis/keys.js';
 import { type Argument, loadScript, type Reply, runScript, type Script } from '../../../../base/redis/script.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
-import type { TenantKeys } from '../ports.js';
+import type { CoreKeys } from '../../../../core/catalog.js';
+import type { modelKeys } from '../../../../integrations/ai/models/keys.js';
+import type { autonomyKeys } from '../../../automation/autonomy/keys.js';
+import type { riskKeys } from '../../../automation/autonomy/risk/keys.js';
+import type { triggerKeys } from '../../../automation/triggers/keys.js';
+import type { sessionKeys } from '../../../collaboration/sessions/keys.js';
+import type { threadKeys } from '../../../collaboration/threads/keys.js';
+import type { voteKeys } from '../../../collaboration/votes/keys.js';
+import type { archiveKeys } from '../../../storage/archive/keys.js';
+import type { throughputKeys } from '../../../views/throughput/keys.js';
+import type { erasureKeys } from './keys.js';
+
+export type TenantKeys = CoreKeys &
+  NamesOf<
+    typeof erasureKeys &
+      typeof archiveKeys &
+      typeof autonomyKeys &
+      typeof modelKeys &
+      typeof riskKeys &
+      typeof sessionKeys &
+      typeof threadKeys &
+      typeof throughputKeys &
+      typeof triggerKeys &
+      typeof voteKeys
+  >;
 
 const REMOVE_ITEMS = loadScript('modules/tenancy/tenants/data', 'remove-items');
 export const PAGE = 250;

@@ -18,13 +18,13 @@ import { THREAD } from '../../../collaboration/threads/keys.js';
 import { VOTE } from '../../../collaboration/votes/keys.js';
 import { deleting, layoutsOf } from '../../../storage/archive/layout.js';
 import { LABEL, MEASURE, partsOf, RANGES } from '../../../views/throughput/charts/measures.js';
-import type { TenantKeys } from '../ports.js';
 import type { Erasure } from './contract.js';
 import { costsIn, treeCosts } from './redis-costs.js';
+import type { TenantKeys } from './redis-keyspace.js';
 import { Keyspace, PAGE } from './redis-keyspace.js';
 import { rewriteStream } from './rewrite-stream.js';
-import type { Conversation, Fields, Found, Owner, PartitionData } from './store.js';
-import { selected } from './visit.js';
+import type { Conversation, Fields, Found, Owner } from './store.js';
+import { selected } from './store.js';
 
 const ERASE = loadScript('core/tasks/recovery', 'erase');
 const FORGET_OUTPUT = loadScript('modules/tenancy/tenants/data', 'forget-output');
@@ -36,8 +36,11 @@ export interface TenantDataOptions {
   readonly journal: Chain;
 }
 
-/** The first partition also has everything that belongs to no task. */
-export class TenantData implements PartitionData {
+/**
+ * The data in one partition. The first also has everything that belongs to no task. Every call does a bounded amount of
+ * work in Redis at a time, is safe to repeat, and rejects with STORE_UNAVAILABLE.
+ */
+export class TenantData {
   readonly #space: Keyspace;
   readonly #options: TenantDataOptions;
 
@@ -47,10 +50,12 @@ export class TenantData implements PartitionData {
     this.#options = options;
   }
 
+  /** The sums of the charges of a tenant or a label, by day and by task. */
   costs(owner: Owner): AsyncIterable<Found> {
     return costsIn(this.#space, owner);
   }
 
+  /** The unique keys, merged submissions, unsent replies and unannounced run endings of the tasks and runs that `owns` accepts. */
   async *references(owns: (id: string) => Promise<boolean>): AsyncGenerator<Found> {
     const space = this.#space;
     const { uniques, windows, merges, mergeChecks, endings, replies, failedReplies } = space.keys;
@@ -83,12 +88,14 @@ export class TenantData implements PartitionData {
     yield { count: 0, erase: () => space.removeItems(endings, own) };
   }
 
+  /** The recorded effects of a task in Redis, by key. */
   async effects(id: string): Promise<Record<string, string>> {
     const fields = [];
     for await (const page of this.#space.fields(this.#space.keys.once(id))) fields.push(...page);
     return Object.fromEntries(fields);
   }
 
+  /** The tasks whose handlers read the results of these runs on every attempt. */
   async readers(runs: readonly string[]): Promise<string[]> {
     const readers = new Set<string>();
     for (const some of inBatches(runs, PAGE)) {
@@ -98,10 +105,12 @@ export class TenantData implements PartitionData {
     return [...readers];
   }
 
+  /** The tasks that refer to the artifacts of a tree. */
   referrers(root: string): Promise<string[]> {
     return this.#space.read('ZRANGE', this.#space.keys.referrers(`blobs:${root}`), 0, -1);
   }
 
+  /** Bars these runs and standalone tasks from being stored or reopened, or lifts that. */
   markErased(ids: readonly string[], isErased: boolean): Promise<void> {
     // The digest is that of `entry_of` in tombstones.lua.
     return this.#space.write(
@@ -109,6 +118,7 @@ export class TenantData implements PartitionData {
     );
   }
 
+  /** Deletes the runs of these finished tasks, and everything that is stored under the root. */
   async deleteTree(root: string, tasks: readonly string[]): Promise<void> {
     const { keys } = this.#space;
     await this.#forget([root, ...tasks]);
@@ -116,6 +126,10 @@ export class TenantData implements PartitionData {
     await this.#erase('delete', root, tasks);
   }
 
+  /**
+   * Reduces finished tasks to their ids, states and times, and leaves the rest of their tree as it is. `runs` lose their
+   * labels. Skips tasks that are not in Redis.
+   */
   async blank(root: string, tasks: readonly string[], runs: readonly string[]): Promise<void> {
     const space = this.#space;
     const own = new Set(tasks);

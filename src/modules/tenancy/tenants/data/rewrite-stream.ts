@@ -4,7 +4,7 @@ import { StoreUnavailable } from '../../../../base/errors/errors.js';
 import { loadScript, runScript } from '../../../../base/redis/script.js';
 import { withStoreErrors } from '../../../../base/redis/store-errors.js';
 import { randomName, sleep, systemClock } from '../../../../base/time/clock.js';
-import type { TenantKeys } from '../ports.js';
+import type { TenantKeys } from './redis-keyspace.js';
 
 const COPY = loadScript('modules/tenancy/tenants/data', 'copy-stream');
 const PAGE = 500;

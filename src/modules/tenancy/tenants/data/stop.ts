@@ -10,7 +10,8 @@ import { isFinal, type Task } from '../../../../core/tasks/contract.js';
 import { type Notification, sealedNotification } from '../../../automation/notifications/contract.js';
 import { submitNotification } from '../../../automation/notifications/submit.js';
 import { Triggers } from '../../../automation/triggers/client.js';
-import { selected, type TenantVisit, taskPages, type Visit } from './visit.js';
+import { selected } from './store.js';
+import { type TenantVisit, taskPages, type Visit } from './visit.js';
 
 /** What the tenant's tasks show about the messages that they may have left in RabbitMQ. */
 export interface Survey {

@@ -1,7 +1,8 @@
 // The stages of a walk for what shared records quote of a tenant's work: the logs of triggers, the overview's
 // reports about changed code, and the labels in charts.
 import { LABEL, seriesName } from '../../../views/throughput/charts/measures.js';
-import { selected, type TenantVisit, taskPages, type Visit } from './visit.js';
+import { selected } from './store.js';
+import { type TenantVisit, taskPages, type Visit } from './visit.js';
 
 export async function visitDeliveries({ instance: { ports }, owns, data, found }: Visit): Promise<void> {
   for (const { spec } of await ports.triggers.list())

@@ -8,7 +8,7 @@ import type { TenantHost } from '../ports.js';
 import type { Kind, Problem } from './contract.js';
 import type { Ownership } from './ownership.js';
 import type { TenantData } from './redis-store.js';
-import type { Found, PartitionData } from './store.js';
+import type { Found } from './store.js';
 
 export interface Visitor {
   readonly purpose: 'count' | 'export' | 'erase';
@@ -25,7 +25,7 @@ export interface Visit extends Visitor {
   readonly instance: TenantHost;
   readonly owns: Ownership;
   /** By partition. */
-  readonly data: readonly [TenantData, ...PartitionData[]];
+  readonly data: readonly [TenantData, ...TenantData[]];
 }
 
 export interface TenantVisit extends Visit {
@@ -51,10 +51,4 @@ export async function* taskPages(
     yield page.tasks;
     from = page.next;
   } while (from !== undefined);
-}
-
-/** The items that `test` accepts. The tests run concurrently. */
-export async function selected<Item>(items: readonly Item[], test: (item: Item) => Promise<boolean>): Promise<Item[]> {
-  const accepted = await Promise.all(items.map(test));
-  return items.filter((_, i) => accepted[i]);
 }

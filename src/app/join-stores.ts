@@ -1,21 +1,21 @@
 // Combines the stores of all partitions. Task data lives in the task's partition, and everything else in partition 0.
 
-import type { Stores } from '../../../app/stores.js';
-import { sum } from '../../../base/counts.js';
-import { fractionOf } from '../../../base/redis/memory.js';
-import type { OutputStore } from '../../../core/data/output/store.js';
-import type { BudgetStore } from '../../../core/policies/budgets/store.js';
-import type { CostStore } from '../../../core/policies/costs/store.js';
-import type { DeadLetter } from '../../../core/queue/dead-letters/contract.js';
-import { type DeadLetterStore, type LetterKey, newestOf } from '../../../core/queue/dead-letters/store.js';
-import type { AuditStore } from '../../views/audit/store.js';
-import { joinGroups } from '../../views/overview/deferred.js';
-import type { OverviewStore } from '../../views/overview/store.js';
-import { joinAgentStores } from './agents.js';
-import { copyingGates } from './gates.js';
-import { joinReleaseStores } from './releases.js';
-import { addCounts, PartitionRouter, type Report } from './router.js';
-import { joinTaskStores } from './tasks.js';
+import { sum } from '../base/counts.js';
+import { fractionOf } from '../base/redis/memory.js';
+import type { OutputStore } from '../core/data/output/store.js';
+import type { BudgetStore } from '../core/policies/budgets/store.js';
+import type { CostStore } from '../core/policies/costs/store.js';
+import type { DeadLetter } from '../core/queue/dead-letters/contract.js';
+import { type DeadLetterStore, type LetterKey, newestOf } from '../core/queue/dead-letters/store.js';
+import { joinAgentStores } from '../modules/storage/partitions/agents.js';
+import { copyingGates } from '../modules/storage/partitions/gates.js';
+import { joinReleaseStores } from '../modules/storage/partitions/releases.js';
+import { addCounts, PartitionRouter, type Report } from '../modules/storage/partitions/router.js';
+import { joinTaskStores } from '../modules/storage/partitions/tasks.js';
+import type { AuditStore } from '../modules/views/audit/store.js';
+import { joinGroups } from '../modules/views/overview/deferred.js';
+import type { OverviewStore } from '../modules/views/overview/store.js';
+import type { Stores } from './stores.js';
 
 /** `partitions` is ordered by partition number. `report` is called when a partition becomes unavailable. */
 export function joinStores(
