@@ -35,7 +35,7 @@ import type { SessionStore } from '../modules/collaboration/sessions/redis-store
 import type { ThreadStore } from '../modules/collaboration/threads/redis-store.js';
 import type { VoteStore } from '../modules/collaboration/votes/redis-store.js';
 import type { ReplayStore } from '../modules/dead-letters/replays/redis-store.js';
-import type { Archive } from '../modules/storage/archive/store.js';
+import type { Archive } from '../modules/storage/archive/archive.js';
 import { refusingArchived } from '../modules/storage/archive/without-postgres.js';
 import type { ConfigurationStore } from '../modules/storage/configuration/store.js';
 import { RedisCommitMarks } from '../modules/storage/recovery/commit-marks.js';

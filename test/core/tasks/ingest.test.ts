@@ -7,7 +7,7 @@ import { startManager } from '../../../src/app/manager/manager.js';
 import { MemoryWorld, portsOf } from '../../../src/app/memory-stores.js';
 import { ingestQueue } from '../../../src/base/bus/names.js';
 import type { OutgoingMessage } from '../../../src/base/bus/port.js';
-import { capabilityTopology, INGEST_PREFETCH, malformedQueue } from '../../../src/base/bus/topology.js';
+import { capabilityTopology, INGEST_PREFETCH, instanceQueue, malformedQueue } from '../../../src/base/bus/topology.js';
 import { StoreUnavailable } from '../../../src/base/errors/errors.js';
 import { loadConfig } from '../../../src/base/process/config.js';
 import { sleep } from '../../../src/base/time/clock.js';
@@ -79,8 +79,25 @@ async function open(retentionMs = 86_400_000) {
   const publish = (message: Partial<OutgoingMessage>) =>
     until(bus.publish({ exchange: 'muster.task', routingKey: 'task.work.p2', body: work(), ...message }));
   const copies = (): number => world.broker.messagesIn(ingestQueue('muster')).length;
-  return { clock, world, client, bus, ran, advance, until, manager, join, publish, copies };
+  return { clock, world, config, client, bus, ran, advance, until, manager, join, publish, copies };
 }
+
+it('a process that only submits opens its mailbox once it needs an answer of the managers', async () => {
+  const { world, config, until, manager, publish } = await open();
+  const running = await manager();
+  const instance = await until(Instance.open({ ...portsOf(world), onlySubmits: true }, config, 'cli'));
+  const client = new Client(instance, () => instance.close());
+  const hasMailbox = (): boolean => world.broker.hasQueue(instanceQueue('muster', instance.id));
+  await until(client.submit('work'));
+  expect(hasMailbox()).toBe(false);
+
+  await publish({});
+  await expect(until(client.submit('work', {}, { parent: 'unknown' }))).rejects.toMatchObject({
+    code: 'TASK_NOT_FOUND',
+  });
+  expect(hasMailbox()).toBe(true);
+  await until(Promise.all([client.close(), running.stop()]));
+});
 
 it.each<[string, Partial<OutgoingMessage>]>([
   ['has no id', {}],

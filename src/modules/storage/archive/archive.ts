@@ -1,4 +1,7 @@
 // Moves finished trees from Redis to PostgreSQL, and deletes them there when their time has come.
+//
+// Invariant: a finished tree is in Redis or, once it is marked there, whole in PostgreSQL. The other stores read it from
+// either place, and restore it before they change it (read-through.ts).
 
 import type { Redis } from 'ioredis';
 import { inBatches } from '../../../base/in-batches.js';
@@ -8,17 +11,26 @@ import { pausesWork } from '../../../core/ports/recovery/contract.js';
 import type { RecoveryStore, TaskFacts } from '../../../core/ports/recovery/store.js';
 import type { Purge, Reviewed } from '../../../core/ports/retention/contract.js';
 import type { TaskStore } from '../../../core/stores.js';
+import type { ArchiveKeys } from './keys.js';
 import { Marks } from './marks.js';
 import { unpack } from './packing.js';
-import type { ArchiveKeys } from './ports.js';
 import { ArchiveTables, type ExpiredTree } from './postgres-store.js';
 import { ArchiveReader } from './reader.js';
 import type { TaskLine } from './record.js';
 import { type Claim, type ReadTree, RedisTrees, type WholeTree } from './redis-trees.js';
 import { toRow } from './rows.js';
-import type { Archive, Archiving } from './store.js';
 import { rowsOfRecord } from './terms.js';
 
+export interface Archiving {
+  readonly trees: number;
+  readonly tasks: number;
+  /** The trees that cannot be archived. */
+  readonly skipped: readonly { readonly root: string; readonly why: string }[];
+  /** Whether more trees may be due. */
+  readonly more: boolean;
+}
+
+/** @internal */
 export interface ArchiveDeps {
   readonly redis: Redis;
   readonly keys: ArchiveKeys;
@@ -35,13 +47,21 @@ export interface ArchiveDeps {
 const BATCH_BYTES = 8 * 1024 * 1024;
 const PAGE = 500;
 
-export class PostgresArchive implements Archive {
+/**
+ * The archive of one partition. Any number of processes may call these methods concurrently, and may die at any time.
+ * They reject with STORE_UNAVAILABLE.
+ */
+export class Archive {
+  /** @internal */
   readonly marks: Marks;
+  /** @internal */
   readonly tables: ArchiveTables;
+  /** @internal */
   readonly reader: ArchiveReader;
   readonly #trees: RedisTrees;
   readonly #deps: ArchiveDeps;
 
+  /** @internal */
   constructor(deps: ArchiveDeps) {
     const { redis, keys, postgres, partition, retentionMs } = deps;
     this.#deps = deps;
@@ -51,26 +71,35 @@ export class PostgresArchive implements Archive {
     this.reader = new ArchiveReader(this.tables, this.marks, this.#trees, deps.recovery);
   }
 
+  /** Whether a run or task is archived. Does not need PostgreSQL. */
   async holds(id: string): Promise<boolean> {
     return (await this.marks.locate(id)).place === 'archive';
   }
 
+  /**
+   * For the next `ms`, trees become due `afterMs` after they end. 0 stops that. Resolves to whether trees that ended earlier remain
+   * to be found by further calls.
+   */
   watchEnds(ms: number, afterMs: number): Promise<boolean> {
     return this.marks.watchEnds(ms, afterMs);
   }
 
+  /** Restores some of the marks that Redis may have lost. Resolves to whether all are there. */
   checkMarks(): Promise<boolean> {
     return this.marks.check((after) => this.tables.runsAfter(after, 2 * PAGE));
   }
 
+  /** Returns the tree of a run or task to Redis, if it is archived. */
   restore(id: string): Promise<boolean> {
     return this.reader.restore(id);
   }
 
+  /** The roots of the stored trees that have any of these runs. */
   async rootsOf(runs: readonly string[]): Promise<readonly string[]> {
     return [...new Set(Array.from((await this.tables.rootsOf(runs)).values(), ({ root }) => root))];
   }
 
+  /** Replaces a tree in Redis with its stored copy, if Redis has returned to a time before the tree ended. */
   async catchUp(root: string): Promise<void> {
     const { recovery } = this.#deps;
     const tasks = await this.#storedTasks(root);
@@ -87,6 +116,7 @@ export class PostgresArchive implements Archive {
     await this.reader.restore(root);
   }
 
+  /** The capabilities of the dead tasks that keep a tree, and whose dead letters are not in the index. */
   async unindexedCapabilities(): Promise<ReadonlySet<string>> {
     const capabilities = new Set<string>();
     for (const { root, letters } of await this.tables.withLetters()) {
@@ -102,14 +132,17 @@ export class PostgresArchive implements Archive {
     return (await unpack(record)).lines.filter((line) => line.kind === 'task');
   }
 
+  /** Updates the terms of some trees that version 0.1 archived. Resolves to whether more may remain. */
   completeTerms(): Promise<boolean> {
     return this.tables.addTenantTerms(rowsOfRecord);
   }
 
+  /** The number of runs that have been due for at least `byMs`. Does not need PostgreSQL. */
   overdue(byMs: number): Promise<number> {
     return this.marks.overdue(byMs);
   }
 
+  /** Archives some of the trees that ended at least `afterMs` ago. `keepsAnswers`: see RetentionPolicy. */
   async moveDue(afterMs: number, keepsAnswers = false): Promise<Archiving> {
     const { now, more, trees: claims, interrupted, shared } = await this.#trees.claim(afterMs);
     // An outdated tree must not replace its record.
@@ -165,6 +198,10 @@ export class PostgresArchive implements Archive {
     }
   }
 
+  /**
+   * Deletes the trees that ended before a time, except those that the replay of a dead letter needs. With `drained`, it
+   * also keeps those that may have a message in another queue. Yields after each step.
+   */
   async *expire({ before, dryRun, drained }: Purge): AsyncGenerator<Reviewed> {
     for (let page: ExpiredTree[] | undefined; page === undefined || page.length === PAGE;) {
       page = await this.tables.expired(before, page?.at(-1), PAGE);
@@ -212,30 +249,36 @@ export class PostgresArchive implements Archive {
     return false;
   }
 
-  async effects(id: string): ReturnType<Archive['effects']> {
+  /** The recorded effects of a task, by key. undefined: it is not archived. */
+  async effects(id: string): Promise<Readonly<Record<string, string>> | undefined> {
     const task = (await this.reader.find(id, await this.marks.locate(id)))?.task(id);
     return task && (task.once ?? {});
   }
 
-  async *treesOf(tenant: string): ReturnType<Archive['treesOf']> {
+  /** The stored trees whose root belongs to a tenant, including outdated copies. */
+  async *treesOf(tenant: string): AsyncIterable<{ readonly root: string; readonly tasks: number }> {
     let page = await this.tables.ofTenant(tenant, '', PAGE);
     for (; page.length > 0; page = await this.tables.ofTenant(tenant, page.at(-1)!.root, PAGE)) yield* page;
   }
 
+  /** Whether all tasks in the stored copy of a tree belong to a tenant. */
   async hasOnly(root: string, tenant: string): Promise<boolean> {
     return (await this.#storedTasks(root)).every(({ fields }) => fields.tenant === tenant);
   }
 
+  /** Deletes a tree, whatever still needs it. */
   async erase(root: string): Promise<void> {
     await this.tables.deleteIf(root, (names) => this.marks.remove(names).then(() => true));
   }
 
+  /** Returns a tree to Redis, and deletes its copy. false: it is not in Redis, and nothing was deleted. */
   async withdraw(root: string): Promise<boolean> {
     await this.reader.restore(root);
     // While the row is locked, so that a manager that archives the tree afterwards stores a new one.
     return this.tables.deleteIf(root, () => this.marks.keepInRedis(root));
   }
 
+  /** Deletes the chunks of the trees that ended before a time, unless a replay may continue them. */
   async expireChunks(before: number): Promise<void> {
     for (let deleted = PAGE; deleted === PAGE;) {
       deleted = await this.tables.deleteChunks(before, PAGE);

@@ -2,8 +2,8 @@
 
 import { repeat, type Service } from '../../../base/async/service.js';
 import { ARCHIVE_FORMAT } from '../../../core/formats/store.js';
+import type { Archive } from './archive.js';
 import type { ArchiveHost } from './ports.js';
-import type { Archive } from './store.js';
 
 const INTERVAL_MS = 1000;
 const EXPIRY_INTERVAL_MS = 10_000;

@@ -1,5 +1,6 @@
 // Redis keys of the archive.
-import { key } from '../../../base/redis/keys.js';
+import { key, type NamesOf } from '../../../base/redis/keys.js';
+import type { CoreKeys } from '../../../core/catalog.js';
 
 export const archiveKeys = {
   archived: key(
@@ -11,3 +12,5 @@ export const archiveKeys = {
     'zset; run id -> ms when it ended, or when the lease of the process that moves its tree ends; until the tree is archived',
   ),
 };
+
+export type ArchiveKeys = CoreKeys & NamesOf<typeof archiveKeys>;

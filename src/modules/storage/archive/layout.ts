@@ -2,7 +2,7 @@
 
 import { inBatches } from '../../../base/in-batches.js';
 import { pairs } from '../../../base/redis/fields.js';
-import type { ArchiveKeys } from './ports.js';
+import type { ArchiveKeys } from './keys.js';
 import type { Hash, Scored } from './record.js';
 
 type KeyType = 'string' | 'hash' | 'set' | 'list' | 'zset';

@@ -3,7 +3,7 @@
 import type { Redis } from 'ioredis';
 import { batchedOverSocket } from '../../../base/async/batch.js';
 import { type Argument, runScript, type Script } from '../../../base/redis/script.js';
-import type { ArchiveKeys } from './ports.js';
+import type { ArchiveKeys } from './keys.js';
 import { scripts } from './scripts.js';
 
 /** 'doubtful': it is not in Redis, which may have lost its mark. */

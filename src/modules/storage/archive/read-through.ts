@@ -8,7 +8,7 @@ import { rowsOfTask, toStepRow } from '../../../core/policies/costs/redis-store.
 import { totalOf } from '../../../core/policies/costs/rules.js';
 import type { CostStore } from '../../../core/policies/costs/store.js';
 import { ArchiveAccess } from './access.js';
-import { type ArchiveDeps, PostgresArchive } from './archive.js';
+import { Archive, type ArchiveDeps } from './archive.js';
 import { ArchiveLists } from './lists.js';
 import type { ArchiveStores } from './ports.js';
 import type { TreeLine } from './record.js';
@@ -17,7 +17,7 @@ import { withArchivedTasks } from './tasks.js';
 export type ArchiveConnections = Omit<ArchiveDeps, 'tasks' | 'retentionMs'>;
 
 export function withArchive<All extends ArchiveStores>(stores: All, connections: ArchiveConnections): All {
-  const archive = new PostgresArchive({
+  const archive = new Archive({
     ...connections,
     tasks: stores.tasks,
     retentionMs: () => stores.retention.known.tasksMs,
@@ -33,7 +33,7 @@ export function withArchive<All extends ArchiveStores>(stores: All, connections:
   };
 }
 
-function withArchivedOutput(live: OutputStore, access: ArchiveAccess, { reader }: PostgresArchive): OutputStore {
+function withArchivedOutput(live: OutputStore, access: ArchiveAccess, { reader }: Archive): OutputStore {
   return overlay(live, {
     read: (query) =>
       access.read(query.root ?? query.id, {

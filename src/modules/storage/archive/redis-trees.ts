@@ -9,10 +9,10 @@ import type { Channel } from '../../../core/data/output/store.js';
 import { RUN, TASK } from '../../../core/policies/keys.js';
 import { tenantIndex } from '../../../core/queue/task/run-indexes.js';
 import { isNewer } from '../../../core/tasks/queries/records.js';
+import type { ArchiveKeys } from './keys.js';
 import { type Command, deleting, inParts, type Layout, layoutsOf, toProperties, writing } from './layout.js';
 import { held, onHeap } from './off-heap.js';
 import { positionOf } from './output.js';
-import type { ArchiveKeys } from './ports.js';
 import {
   asStored,
   type Hash,

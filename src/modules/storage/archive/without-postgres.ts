@@ -5,8 +5,8 @@ import { overlay } from '../../../base/overlay.js';
 import { Archived } from '../../../core/ports/archive/errors.js';
 import { refusalOf } from '../../../core/ports/archive/refusal.js';
 import type { TaskStore } from '../../../core/stores.js';
+import type { ArchiveKeys } from './keys.js';
 import { Marks } from './marks.js';
-import type { ArchiveKeys } from './ports.js';
 
 export function refusingArchived(live: TaskStore, redis: Redis, keys: ArchiveKeys): TaskStore {
   const marks = new Marks(redis, keys);

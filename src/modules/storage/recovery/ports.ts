@@ -3,7 +3,7 @@
 import type { NamesOf } from '../../../base/redis/keys.js';
 import type { CoreKeys } from '../../../core/catalog.js';
 import type { CoreInstance, ProcessPorts } from '../../../core/instance.js';
-import type { Archive } from '../archive/store.js';
+import type { Archive } from '../archive/archive.js';
 import type { ConfigurationStores } from '../configuration/ports.js';
 import type { recoveryKeys } from './keys.js';
 

@@ -7,7 +7,7 @@ import type { SyncStore } from '../../collaboration/coordination/redis-store.js'
 import type { SessionStore } from '../../collaboration/sessions/redis-store.js';
 import type { ThreadStore } from '../../collaboration/threads/redis-store.js';
 import type { VoteStore } from '../../collaboration/votes/redis-store.js';
-import type { Archive } from '../archive/store.js';
+import type { Archive } from '../archive/archive.js';
 
 export interface RetentionStores extends CoreStores {
   readonly archives?: readonly Archive[];

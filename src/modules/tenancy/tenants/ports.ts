@@ -9,7 +9,7 @@ import type { TriggerStore } from '../../automation/triggers/redis-store.js';
 import type { SessionStore } from '../../collaboration/sessions/redis-store.js';
 import type { ThreadStore } from '../../collaboration/threads/redis-store.js';
 import type { VoteStore } from '../../collaboration/votes/redis-store.js';
-import type { Archive } from '../../storage/archive/store.js';
+import type { Archive } from '../../storage/archive/archive.js';
 import type { OverviewStore } from '../../views/overview/store.js';
 import type { ThroughputStore } from '../../views/throughput/redis-store.js';
 import type { TenantData } from './data/redis-store.js';
