@@ -64,7 +64,8 @@ it('shows steps by the names of the dashboard, hides only bookkeeping, and accep
   const desk = workflow('desk', async (_, flow) => {
     for (const name of ['ask', 'report 2026/12', 'check page 1/1', 'model 7']) await flow.step(name, () => 'own');
     const ai = durable(flow);
-    const model = ai.model(scripted(({ results }) => (results.length < 3 ? [['pay', {}]] : 'Done.')));
+    const payer = scripted(({ results }) => (results.length < 3 ? [['pay', {}]] : 'Done.'));
+    const model = ai.model(payer, { emit: true });
     const tools = ai.tools({ pay: toolOf(async () => 'paid') }, { approve: ['pay'] });
     return streamText({ model, tools, prompt: 'Pay.', stopWhen: stepCountIs(5) }).text;
   });
