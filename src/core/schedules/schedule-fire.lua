@@ -17,7 +17,7 @@
 -- ARGV[14]: its watermark, as watermark.lua reads it; optional
 -- ARGV[15..]: the task, as submission-codec.lua reads it; optional
 -- Reply:
---   {"fired", "ready" | "waits"}
+--   {"fired", the result of accept.lua}
 --   {"fired_before"}
 --   {"order_full"}: its order key is full, and the occurrence is held
 --   {"full", used bytes, maxmemory}: Redis has reached the watermark, and the occurrence stays due
@@ -108,7 +108,8 @@ end
 
 local outcome = accept(decode_submission(id, body, task_terms), watermark)
 write_accepted()
-if outcome == 'ready' or outcome == 'routed' or outcome == 'waits' then
+local has_fired = type(outcome) == 'string'
+if has_fired then
   if terms ~= '' then open_budget(id, terms) end
   if is_exclusive then
     redis.call('HDEL', key, SCHEDULE.earlier_tasks)

@@ -87,6 +87,19 @@ it('cancel_previous cancels the previous task wherever it runs, and queue waits 
     await w.client.cancel(id);
 });
 
+it.each([{ requires: ['gpu'] }, { route: 'least-connections' as const }])(
+  'applies the overlap policy and the budget to a task with %j',
+  async (routing) => {
+    await w.manager();
+    const task = { capability: 'train', budget: { usd: 1 }, ...routing };
+    await w.client.schedules.add({ name: 'often', every_ms: 1000, overlap: 'skip', task });
+    await w.until('schedule.skipped', { schedule: 'often' });
+    const { fired, last_task } = (await w.client.schedules.get('often'))!;
+    expect([fired, (await w.client.tasks()).map(({ id }) => id)]).toEqual([1, [last_task]]);
+    expect(await w.client.budgets.get(last_task!)).toMatchObject({ limits: { usd: 1 } });
+  },
+);
+
 it('any number of broken schedules do not delay the others', async () => {
   // More than a manager checks in one iteration, and all due before the valid schedule.
   for (const name of Array.from({ length: 101 }, (_, n) => `broken-${n}`)) {
