@@ -74,7 +74,7 @@ const LAYERS = [
   ...below('interfaces/operations', 'journaled.ts scoping.ts definition.ts task-filters.ts'),
   ...below(
     'interfaces/operations',
-    'backlog.ts caps.ts queues.ts dead-letters.ts dead-letter-changes.ts erase.ts sdk.ts',
+    'backlog.ts caps.ts queues.ts dead-letters.ts dead-letter-changes.ts erase.ts schedules.ts tenants.ts sdk.ts',
   ),
   'app/client',
   ...below('integrations', 'ai chat changes a2a repositories coding'),

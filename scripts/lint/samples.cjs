@@ -9,7 +9,7 @@ const LOADER = 'src/interfaces/cli/samples/load.ts';
 const PACKAGE_LISTS = ['dependencies', 'peerDependencies', 'optionalDependencies', 'devDependencies'];
 const IMPORT = /(?:^(?:import|export) (?:[^;'=]*? from )?|\b(?:import|require)\(\s*)'([^']+)'/gm;
 /** The members of Client that the published types omit. */
-const INTERNAL_MEMBER = /\.(instance|callerContext|direct|unjournaled)\b|\{[^{}]*\b(instance)\b[^;()=]*\} = /g;
+const INTERNAL_MEMBER = /\.(instance|callerContext|direct)\b|\{[^{}]*\b(instance)\b[^;()=]*\} = /g;
 
 function importsIn(tree, folder) {
   const files = tree.files(folder, /\.tsx?$/).filter((file) => file !== DEMO_FILES);

@@ -24,7 +24,7 @@ const mayCall = (role: string, method: string): boolean =>
 
 /** These use no server of Muster, or are called only by Muster itself. */
 const UNCHECKED =
-  /^(close|onBehalfOf|unjournaled|transaction|(instance|callerContext|direct|identity)\..*|handoffs\.(give|ask|closeExpired))$/;
+  /^(close|onBehalfOf|transaction|(instance|callerContext|direct|identity)\..*|handoffs\.(give|ask|closeExpired))$/;
 
 function methodsOf(client: Client): string[] {
   const membersOf = (object: object) =>

@@ -29,7 +29,6 @@ const JOINING = ['client.submit', 'client.publish', 'workflows.send', 'workflows
 
 const CLIENT = {
   onBehalfOf: 4,
-  unjournaled: 0,
   submit: 3,
   run: 1,
   result: 2,

@@ -230,13 +230,6 @@ export class Client implements AsyncDisposable {
     return this.#scope.identity;
   }
 
-  /** @internal For an operation, which writes its own entry to the journal. */
-  unjournaled(): Pick<Client, 'schedules' | 'tenants'> {
-    const client = new Client(this.#scope.instance, this.#close, this.#scope.origin);
-    client.#scope.isJournaled = false;
-    return client;
-  }
-
   /** Sessions, in which agents investigate something together. */
   get sessions(): Sessions {
     return this.#feature('sessions');

@@ -46,7 +46,6 @@ const REQUEST: Write = { options: 3, isAddressed: true, isRequest: true };
 
 export const CLIENT_EFFECTS: Effects<typeof ARITIES.client> = {
   onBehalfOf: 'local',
-  unjournaled: 'local',
   submit: { options: 2, key: 'idempotencyKey', isAddressed: true, returns: 'task' },
   run: { options: 0, key: 'idempotency_key', returns: 'run' },
   result: 'read',

@@ -1,5 +1,6 @@
 // Creates the parts of a client, such as `client.locks`. Their code is loaded on first use, since most processes use few.
 
+import type { PerformChange } from '../../core/journal/changes.js';
 import { requiringAccess } from '../../core/permissions.js';
 import { Limits } from '../../core/policies/limits/client.js';
 import { forOperators } from '../../core/policies/untrusted/operator-actions.js';
@@ -10,10 +11,15 @@ import { waitWith } from './wait-options.js';
 export const operations = () =>
   require('../../interfaces/operations/sdk.js') as typeof import('../../interfaces/operations/sdk.js');
 
+const performerFor =
+  (client: Client): PerformChange =>
+  (...change) =>
+    operations().performChange(client, ...change);
+
 export const FEATURES = {
-  schedules(scope: Scope) {
+  schedules(scope: Scope, client: Client) {
     const { Schedules } = require('../../core/schedules/client.js') as typeof import('../../core/schedules/client.js');
-    const schedules = new Schedules(scope.instance, scope.origin, scope.caller, scope.journal);
+    const schedules = new Schedules(scope.instance, scope.caller, performerFor(client));
     return forOperators('schedules', schedules, scope.caller, ['get', 'list', 'moments']);
   },
   limits: (scope: Scope) => forOperators('limits', new Limits(scope.instance), scope.caller, ['get', 'list']),
@@ -112,10 +118,10 @@ export const FEATURES = {
       run: (spec) => client.run(spec),
     });
   },
-  tenants(scope: Scope) {
+  tenants(scope: Scope, client: Client) {
     const { Tenants } =
       require('../../modules/tenancy/tenants/client.js') as typeof import('../../modules/tenancy/tenants/client.js');
-    const tenants = new Tenants(scope.instance, scope.identity, scope.journal);
+    const tenants = new Tenants(scope.instance, scope.identity, performerFor(client));
     return forOperators('tenants', tenants, scope.caller, ['get', 'list']);
   },
   budgets(scope: Scope) {

@@ -7,7 +7,6 @@ import { currentTraceparent, newTraceparent } from '../../base/telemetry/tracing
 import type { Await } from '../../base/waiting.js';
 import { CallerContext } from '../../core/context/caller-context.js';
 import { duringCurrentWork } from '../../core/context/running-work.js';
-import { changeRecorder, type RecordChange } from '../../core/journal/changes.js';
 import type { LockHolder } from '../../core/policies/locks/keeper.js';
 import { orSurvivor } from '../../core/queue/task/merged.js';
 import type { Origin } from '../../core/queue/task/origin.js';
@@ -27,7 +26,6 @@ export class Scope {
   readonly during: Await;
   readonly holder: LockHolder | undefined;
   readonly calls: Calls;
-  isJournaled = true;
   #caller: CallerContext<Client> | undefined;
   readonly #client: Client;
 
@@ -58,10 +56,6 @@ export class Scope {
 
   get identity(): string {
     return this.origin?.author ?? this.instance.identity;
-  }
-
-  get journal(): RecordChange | undefined {
-    return this.isJournaled ? changeRecorder(this.instance.ports, this.identity) : undefined;
   }
 
   get participant(): Participant {

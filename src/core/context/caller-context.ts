@@ -44,6 +44,11 @@ export class CallerContext<Client = unknown> {
     return strictest([this.#origin?.untrusted, currentWork()?.untrusted]);
   }
 
+  /** The caller to which idempotency keys are scoped. */
+  get keyScope(): string | undefined {
+    return this.#origin?.caller;
+  }
+
   /** undefined: the caller is no handler, so its login decides. */
   get mayDecide(): boolean | undefined {
     return this.#origin?.mayDecide ?? currentWork()?.mayDecide;

@@ -7,17 +7,16 @@ import { listTenant } from '../../base/paging.js';
 import { newTraceparent } from '../../base/telemetry/tracing.js';
 import { checkFilter, checkOptions } from '../../base/validation/options.js';
 import { SCHEDULE_ALTERNATIVES } from '../../base/wire/task-alternatives.js';
-import { type Namer, OPERATOR } from '../context/caller-context.js';
+import type { CallerContext } from '../context/caller-context.js';
 import { InputNotMovable } from '../data/values/errors.js';
 import type { CoreInstance } from '../instance.js';
-import type { RecordChange } from '../journal/changes.js';
+import { applyChange, type PerformChange } from '../journal/changes.js';
 import { mayAccess, requireAccess } from '../permissions.js';
 import { POLICIES } from '../policies/index.js';
 import { refusalError } from '../queue/policy.js';
 import { MAX_PER_ORDER_KEY } from '../queue/submit/rules/order.js';
 import { isForeign, type Owned, requireOwn, storedName } from '../queue/submit/tenant-names.js';
 import { OrderKeyFull } from '../queue/task/errors.js';
-import type { Origin } from '../queue/task/origin.js';
 import type { SubmitOptions } from '../tasks/client.js';
 import { TaskHandle } from '../tasks/client.js';
 import { withFields } from '../tasks/option-fields.js';
@@ -64,16 +63,14 @@ export interface ScheduleOptions extends Omit<ScheduleSpec, 'task'> {
 /** Recurring tasks, as `client.schedules`. See docs/guides/scheduling.md. */
 export class Schedules {
   readonly #instance: CoreInstance;
-  readonly #origin: Origin | undefined;
-  readonly #caller: Namer;
-  readonly #journal: RecordChange | undefined;
+  readonly #caller: CallerContext;
+  readonly #perform: PerformChange;
 
-  /** Use client.schedules. Idempotency keys are scoped to the caller of `origin`. */
-  constructor(instance: CoreInstance, origin?: Origin, caller = OPERATOR, journal?: RecordChange) {
-    this.#journal = journal;
+  /** Use client.schedules. */
+  constructor(instance: CoreInstance, caller: CallerContext, perform = applyChange) {
+    this.#perform = perform;
     this.#caller = caller;
     this.#instance = instance;
-    this.#origin = origin;
   }
 
   /**
@@ -107,16 +104,13 @@ export class Schedules {
     const isRetimed = before !== undefined && recurrenceDigest(before.spec) !== recurrenceDigest(checked.spec);
     if (isRetimed) await this.#holdDue(name);
     const times = before === undefined || isRetimed ? checked : timesAfter(before, checked);
-    if ((await schedules.put(checked.spec, times, before !== undefined)) === 'exists') {
+    const put = async () => (await schedules.put(checked.spec, times, before !== undefined)) !== 'exists';
+    if (!(await this.#perform(replace ? 'schedule.put' : 'schedule.add', name, put))) {
       // It was added concurrently, possibly by another tenant.
       if (replace) return this.add(spec, options);
       throw ScheduleExists(name);
     }
     this.#instance.emitter.emit('schedule.added', { schedule: name, capability: task.capability });
-    await this.#journal?.(replace ? 'schedule.put' : 'schedule.add', name, {
-      ...(before && { before: summaryOf(before.spec) }),
-      after: summaryOf(checked.spec),
-    });
     return this.#shown(name);
   }
 
@@ -148,9 +142,9 @@ export class Schedules {
   async pause(name: string): Promise<Schedule> {
     name = await this.#storedName(name);
     await this.#holdDue(name);
-    if (!(await this.#instance.ports.schedules.pause(name))) throw ScheduleNotFound(name);
+    const { schedules } = this.#instance.ports;
+    if (!(await this.#perform('schedule.pause', name, () => schedules.pause(name)))) throw ScheduleNotFound(name);
     this.#instance.emitter.emit('schedule.paused', { schedule: name });
-    await this.#journal?.('schedule.pause', name);
     return this.#shown(name);
   }
 
@@ -161,9 +155,9 @@ export class Schedules {
     const { spec, anchorAt } = await this.#found(name);
     await this.#holdDue(name);
     const nextAt = momentAfter(recurrenceOf(spec, anchorAt), await schedules.now());
-    if (!(await schedules.resume(name, nextAt))) throw ScheduleNotFound(name);
+    if (!(await this.#perform('schedule.resume', name, () => schedules.resume(name, nextAt))))
+      throw ScheduleNotFound(name);
     this.#instance.emitter.emit('schedule.resumed', { schedule: name });
-    await this.#journal?.('schedule.resume', name);
     return this.#shown(name);
   }
 
@@ -175,14 +169,19 @@ export class Schedules {
   async run(name: string, options: { readonly idempotencyKey?: string } = {}): Promise<TaskHandle> {
     name = await this.#storedName(name);
     checkOptions('schedules.run', options, { idempotencyKey: true });
-    const { idempotencyKey: key } = options;
+    const fire = () => this.#fire(name, options.idempotencyKey);
+    const { id } = await this.#perform('schedule.run', name, fire, ({ isRepeat }) => !isRepeat);
+    return new TaskHandle(id);
+  }
+
+  async #fire(name: string, key: string | undefined): Promise<{ id: string; isRepeat: boolean }> {
     const { ports, emitter, dispatcher } = this.#instance;
     const { schedules, clock, random, names } = ports;
     for (;;) {
       const { spec, revision } = await this.#found(name);
       const moment = await schedules.now();
       // The longest suffix that fits in a task id together with the longest schedule name.
-      const own = key === undefined ? names.name(8) : digestOf([this.#origin?.caller, key]).slice(0, 11);
+      const own = key === undefined ? names.name(8) : digestOf([this.#caller.keyScope, key]).slice(0, 11);
       const id = `${name}-hand-${own}`;
       const traceparent = newTraceparent(random, true);
       const task = prepareScheduled(spec, id, moment, undefined, traceparent, this.#limits);
@@ -201,17 +200,16 @@ export class Schedules {
       if (answer.outcome !== 'fired' && !isRepeat) continue;
       if (answer.outcome === 'fired') announceFired({ emitter, dispatcher, clock }, name, task, moment, answer);
       await backup?.save(task, { traceparent, root: id, hops: 0, digest, ...budget }, isRepeat);
-      if (!isRepeat) await this.#journal?.('schedule.run', name, { after: { last_task: id } });
-      return new TaskHandle(id);
+      return { id, isRepeat };
     }
   }
 
   /** Deletes a schedule, but not the tasks that it submitted. Rejects with SCHEDULE_NOT_FOUND. */
   async remove(name: string): Promise<void> {
     name = await this.#storedName(name);
-    if (!(await this.#instance.ports.schedules.remove(name))) throw ScheduleNotFound(name);
+    const { schedules } = this.#instance.ports;
+    if (!(await this.#perform('schedule.remove', name, () => schedules.remove(name)))) throw ScheduleNotFound(name);
     this.#instance.emitter.emit('schedule.removed', { schedule: name });
-    await this.#journal?.('schedule.remove', name);
   }
 
   /** Call before the next occurrence is replaced, so that those which are due by then still run. */
@@ -251,11 +249,6 @@ export class Schedules {
   get #limits() {
     return { maxPayload: this.#instance.config.MUSTER_MAX_PAYLOAD, tooLarge: InputNotMovable };
   }
-}
-
-/** For the journal. The task is only a digest, because the erasure of its tenant would not reach the entry. */
-function summaryOf({ name: _, task, ...timing }: ScheduleSpec) {
-  return { ...timing, capability: task.capability, task: digestOf(task) };
 }
 
 export function nextMoments(stored: StoredSchedule, now: number, count: number): readonly string[] {

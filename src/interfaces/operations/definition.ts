@@ -6,6 +6,7 @@ import type { Instance } from '../../app/instance.js';
 import type { StoreReader, Stores } from '../../app/stores.js';
 import { validate } from '../../base/validation/validate.js';
 import type { Owners, Role } from '../../core/access/contract.js';
+import type { CallerContext } from '../../core/context/caller-context.js';
 import type { Origin } from '../../core/queue/task/origin.js';
 import type { Connection, ShortLeases } from '../http-agents/short-leases.js';
 import { type Change, journaled } from './journaled.js';
@@ -89,7 +90,7 @@ export interface StoreQuery<In = never, Out = unknown> extends OperationInfo<In>
 
 /** The program or person that an operation runs for. */
 export interface BaseCaller {
-  readonly client: { readonly instance: Instance; readonly identity: string };
+  readonly client: { readonly instance: Instance; readonly identity: string; readonly callerContext: CallerContext };
   /** The name in journal entries. */
   readonly actor: string;
   /** The caller's name for display: the label of an API key, or the user name in a token. */

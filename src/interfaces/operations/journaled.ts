@@ -2,6 +2,7 @@
 
 import type { Instance, Ports } from '../../app/instance.js';
 import { isDenied } from '../../base/redis/store-errors.js';
+import { SCHEDULE_ACTIONS } from '../../core/journal/decisions.js';
 import { type Details, isStoreUnavailable, type JournalAction, recorded } from '../../core/journal/record.js';
 import { mayAccess } from '../../core/permissions.js';
 
@@ -21,6 +22,8 @@ export interface Change extends Omit<JournalAction, 'actor'> {
   readonly hadEffect?: (done: unknown) => boolean;
   /** The action records itself where it is applied, so it gets an entry here only if it fails or has no effect. */
   readonly isDecision?: boolean;
+  /** Tells from the action's result that it gets no entry. Set by the SDK, whose login may lack the journal. */
+  readonly isOmitted?: (done: unknown) => boolean;
 }
 
 /**
@@ -29,7 +32,7 @@ export interface Change extends Omit<JournalAction, 'actor'> {
  */
 export async function journaled<T>(
   { ports }: Instance,
-  { state, details, hadEffect, isDecision = false, ...act }: Change & Pick<JournalAction, 'actor'>,
+  { state, details, hadEffect, isOmitted, isDecision = false, ...act }: Change & Pick<JournalAction, 'actor'>,
   work: () => Promise<T>,
   detailsOf?: (done: T) => Details,
 ): Promise<T> {
@@ -46,7 +49,17 @@ export async function journaled<T>(
     const changed = detailsOf?.(done) ?? changeOf(before, await read().catch((): Seen => UNKNOWN));
     return details === undefined ? changed : { ...details, ...changed };
   };
-  return recorded(ports, act, work, describe, (done) => isDecision && hadEffect?.(done) !== false);
+  const deferred = isOmitted && SCHEDULE_ACTIONS.find((action) => action === act.action);
+  if (deferred === undefined || (await mayAccess(ports, 'journal'))) {
+    const hasNoEntry = (done: T): boolean => isOmitted?.(done) ?? (isDecision && hadEffect?.(done) !== false);
+    return recorded(ports, act, work, describe, hasNoEntry);
+  }
+  // A grant of schedules does not include the journal, so a manager moves the entry there.
+  const done = await work();
+  if (isOmitted!(done)) return done;
+  const entry = { id: ports.names.name(16), ...act, action: deferred, details: (await describe(done)) ?? {} };
+  await ports.journal.decide({ decision: entry });
+  return done;
 }
 
 const UNKNOWN: unique symbol = Symbol('unknown');

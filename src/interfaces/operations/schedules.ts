@@ -4,12 +4,12 @@ import { digestOf } from '../../base/json/digest.js';
 import { taskId } from '../../base/names.js';
 import { pageInStore, pageQuery, tenantFilter } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
-import { nextMoments } from '../../core/schedules/client.js';
+import { nextMoments, Schedules } from '../../core/schedules/client.js';
 import { schedule, scheduleName, scheduleSpec } from '../../core/schedules/contract.js';
 import { ScheduleNotFound } from '../../core/schedules/errors.js';
 import { schedulesOf, toSchedule } from '../../core/schedules/prepare.js';
+import { type BaseCaller, sdkOperation, storeQuery } from './definition.js';
 import type { Change } from './journaled.js';
-import { operation, storeQuery } from './operation.js';
 
 const spec = takes('ScheduleSpec', scheduleSpec);
 const stored = gives('Schedule', schedule);
@@ -21,19 +21,22 @@ const shown = gives(
 );
 const params = z.strictObject({ name: scheduleName });
 
-const changed = (action: string, name: string): Change => ({
+const schedulesFor = ({ instance, callerContext }: BaseCaller['client']) => new Schedules(instance, callerContext);
+
+export const scheduleChange = (action: string, name: string): Change => ({
   action,
   object: name,
   async state({ schedules }) {
     const found = await schedules.find(name);
     if (found === undefined) return undefined;
+    if (action === 'schedule.run') return { last_task: found.lastTask };
     const { name: _, task, ...timing } = found.spec;
     const { parameters, ...taskOptions } = task;
     return { ...timing, ...taskOptions, input: digestOf(parameters ?? {}), paused: found.paused };
   },
 });
 
-export const addSchedule = operation({
+export const addSchedule = sdkOperation({
   id: 'addSchedule',
   path: 'POST /api/v1/schedules',
   command: 'schedule add',
@@ -44,8 +47,8 @@ export const addSchedule = operation({
   answer: 'The stored schedule.',
   creates: { location: '/api/v1/schedules/{name}', locationMeans: 'The path of the schedule.' },
   errors: ['SCHEDULE_EXISTS', 'PAYLOAD_TOO_LARGE'],
-  changes: ({ name }) => changed('schedule.add', name),
-  run: ({ client }, given) => client.unjournaled().schedules.add(given),
+  changes: ({ name }) => scheduleChange('schedule.add', name),
+  run: ({ client }, given) => schedulesFor(client).add(given),
 });
 
 export const listSchedules = storeQuery({
@@ -66,7 +69,7 @@ export const listSchedules = storeQuery({
     ),
 });
 
-export const putSchedule = operation({
+export const putSchedule = sdkOperation({
   id: 'putSchedule',
   path: 'PUT /api/v1/schedules/{name}',
   command: 'schedule add',
@@ -77,8 +80,8 @@ export const putSchedule = operation({
   output: stored,
   answer: 'The stored schedule.',
   errors: ['PAYLOAD_TOO_LARGE'],
-  changes: ({ name }) => changed('schedule.put', name),
-  run: ({ client }, given) => client.unjournaled().schedules.add(given, { replace: true }),
+  changes: ({ name }) => scheduleChange('schedule.put', name),
+  run: ({ client }, given) => schedulesFor(client).add(given, { replace: true }),
 });
 
 export const showSchedule = storeQuery({
@@ -107,7 +110,7 @@ export const showSchedule = storeQuery({
   },
 });
 
-export const removeSchedule = operation({
+export const removeSchedule = sdkOperation({
   id: 'removeSchedule',
   path: 'DELETE /api/v1/schedules/{name}',
   command: 'schedule remove',
@@ -116,11 +119,11 @@ export const removeSchedule = operation({
   params,
   answer: 'The schedule was removed.',
   errors: ['SCHEDULE_NOT_FOUND'],
-  changes: ({ name }) => changed('schedule.remove', name),
-  run: ({ client }, { name }) => client.unjournaled().schedules.remove(name),
+  changes: ({ name }) => scheduleChange('schedule.remove', name),
+  run: ({ client }, { name }) => schedulesFor(client).remove(name),
 });
 
-export const pauseSchedule = operation({
+export const pauseSchedule = sdkOperation({
   id: 'pauseSchedule',
   path: 'POST /api/v1/schedules/{name}/pause',
   command: 'schedule pause',
@@ -130,11 +133,11 @@ export const pauseSchedule = operation({
   output: stored,
   answer: 'The schedule.',
   errors: ['SCHEDULE_NOT_FOUND'],
-  changes: ({ name }) => changed('schedule.pause', name),
-  run: ({ client }, { name }) => client.unjournaled().schedules.pause(name),
+  changes: ({ name }) => scheduleChange('schedule.pause', name),
+  run: ({ client }, { name }) => schedulesFor(client).pause(name),
 });
 
-export const resumeSchedule = operation({
+export const resumeSchedule = sdkOperation({
   id: 'resumeSchedule',
   path: 'POST /api/v1/schedules/{name}/resume',
   command: 'schedule resume',
@@ -144,11 +147,11 @@ export const resumeSchedule = operation({
   output: stored,
   answer: 'The schedule.',
   errors: ['SCHEDULE_NOT_FOUND'],
-  changes: ({ name }) => changed('schedule.resume', name),
-  run: ({ client }, { name }) => client.unjournaled().schedules.resume(name),
+  changes: ({ name }) => scheduleChange('schedule.resume', name),
+  run: ({ client }, { name }) => schedulesFor(client).resume(name),
 });
 
-export const runSchedule = operation({
+export const runSchedule = sdkOperation({
   id: 'runSchedule',
   path: 'POST /api/v1/schedules/{name}/run',
   command: 'schedule run',
@@ -160,13 +163,9 @@ export const runSchedule = operation({
   creates: { location: '/api/v1/tasks/{id}', locationMeans: 'The path of the task.' },
   idempotency: 'Repeating a request with the same key returns the same task. Keys are scoped to the caller.',
   errors: ['SCHEDULE_NOT_FOUND', 'ORDER_KEY_FULL', 'BACKLOG_FULL'],
-  changes: ({ name }) => ({
-    action: 'schedule.run',
-    object: name,
-    state: async ({ schedules }) => ({ last_task: (await schedules.find(name))?.lastTask }),
-  }),
+  changes: ({ name }) => scheduleChange('schedule.run', name),
   async run({ client, idempotencyKey }, { name }) {
-    const { id } = await client.unjournaled().schedules.run(name, { idempotencyKey });
+    const { id } = await schedulesFor(client).run(name, { idempotencyKey });
     return { id };
   },
 });

@@ -1,11 +1,11 @@
 // client.backlog, client.deadLetters, client.queues and client.erase(). They perform the operations behind the CLI and
-// the HTTP API, and so share their validation and their journal entries.
+// the HTTP API, and so share their validation and their journal entries. Schedules and tenants share the entries.
 import type { z } from 'zod';
 import type { Page } from '../../base/paging.js';
 import { plainTimes } from '../../base/time/temporal.js';
 import { checkFilter, checkOptions } from '../../base/validation/options.js';
 import { validate } from '../../base/validation/validate.js';
-import type { CallerContext } from '../../core/context/caller-context.js';
+import type { ChangeAction } from '../../core/journal/changes.js';
 import { requireTrusted } from '../../core/policies/untrusted/operator-actions.js';
 import type { DeadLetter } from '../../core/queue/dead-letters/contract.js';
 import { type LabelFilter, labelFilter, listOptions, type TaskListOptions } from '../../core/tasks/views/list.js';
@@ -18,9 +18,12 @@ import { discardDeadLetters, replayDeadLetters } from './dead-letter-changes.js'
 import { listDeadLetters } from './dead-letters.js';
 import { type BaseCaller, checked, type OperationFor, perform } from './definition.js';
 import { eraseTrees } from './erase.js';
+import { journaled } from './journaled.js';
 import { pauseQueue, resumeQueue } from './queues.js';
+import { scheduleChange } from './schedules.js';
+import { tenantChange } from './tenants.js';
 
-type CallingClient = BaseCaller['client'] & { readonly callerContext: CallerContext };
+type CallingClient = BaseCaller['client'];
 
 /** The tasks of a repair. A task must match all fields. */
 export interface BacklogFilter extends Omit<TaskListOptions, 'limit'> {
@@ -77,6 +80,19 @@ function call<In, Out>(
   more?: Partial<BaseCaller>,
 ): Promise<Out> {
   return perform(operation, { client, actor: client.identity, ...more }, checked(operation, { ...given }, 'The call'));
+}
+
+/** See PerformChange. */
+export function performChange<T>(
+  client: CallingClient,
+  action: ChangeAction,
+  object: string,
+  change: () => Promise<T>,
+  hadEffect = (done: T): boolean => done !== false,
+): Promise<T> {
+  const described = action.startsWith('tenant.') ? tenantChange(action, object) : scheduleChange(action, object);
+  const isOmitted = (done: unknown): boolean => !hadEffect(done as T);
+  return journaled(client.instance, { actor: client.identity, ...described, isOmitted }, change);
 }
 
 /** The id of a task, run or workflow at the top of its tree, or the labels of trees. */

@@ -3,21 +3,24 @@ import { z } from 'zod';
 import { pageByKey, pageQuery } from '../../base/paging.js';
 import { gives, page, takes } from '../../base/validation/named-schemas.js';
 import { createdTenant, newTenant, tenant, tenantChanges, tenantName } from '../../core/ports/tenants/contract.js';
+import { Tenants } from '../../modules/tenancy/tenants/client.js';
 import { describeTenants, readTenant, settingsOfTenant } from '../../modules/tenancy/tenants/read.js';
+import { type BaseCaller, sdkOperation, storeQuery } from './definition.js';
 import type { Change } from './journaled.js';
-import { operation, storeQuery } from './operation.js';
 import { OF_TENANT } from './scoping.js';
 
 const stored = gives('Tenant', tenant);
 const params = z.strictObject({ tenant: tenantName });
 
-const changed = (action: string, name: string): Change => ({
+const tenantsFor = ({ instance, identity }: BaseCaller['client']) => new Tenants(instance, identity);
+
+export const tenantChange = (action: string, name: string): Change => ({
   action,
   object: name,
   state: (ports) => settingsOfTenant(ports, name),
 });
 
-export const createTenant = operation({
+export const createTenant = sdkOperation({
   id: 'createTenant',
   path: 'POST /api/v1/tenants',
   command: 'tenant create',
@@ -29,11 +32,11 @@ export const createTenant = operation({
   answer: 'The tenant and its key.',
   creates: { location: '/api/v1/tenants/{name}', locationMeans: 'The path of the tenant.' },
   errors: ['TENANT_EXISTS'],
-  changes: ({ name }) => changed('tenant.create', name),
-  run: ({ client, actor }, given) => client.unjournaled().tenants.create(given, actor),
+  changes: ({ name }) => tenantChange('tenant.create', name),
+  run: ({ client, actor }, given) => tenantsFor(client).create(given, actor),
 });
 
-export const setTenant = operation({
+export const setTenant = sdkOperation({
   id: 'setTenant',
   path: 'PATCH /api/v1/tenants/{tenant}',
   command: 'tenant set',
@@ -44,8 +47,8 @@ export const setTenant = operation({
   output: stored,
   answer: 'The tenant.',
   errors: ['TENANT_NOT_FOUND'],
-  changes: ({ tenant: name }) => changed('tenant.set', name),
-  run: ({ client }, { tenant: name, ...changes }) => client.unjournaled().tenants.set(name, changes),
+  changes: ({ tenant: name }) => tenantChange('tenant.set', name),
+  run: ({ client }, { tenant: name, ...changes }) => tenantsFor(client).set(name, changes),
 });
 
 export const listTenants = storeQuery({

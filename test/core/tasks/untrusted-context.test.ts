@@ -137,7 +137,7 @@ describe('marked work', () => {
   const OPEN: Readonly<Record<string, string>> = {
     client: `onBehalfOf submit run result outcome stream logs streamToken streamResponse runOutcome approvals costs task
       tasks getReadyTasks tree runState agents request ask gather broadcast publish subscribe breaker close transaction
-      unjournaled history`,
+      history`,
     schedules: 'get list moments',
     limits: 'get list',
     deadLetters: 'list',

@@ -6,7 +6,7 @@ import { digestOf } from '../../../base/json/digest.js';
 import { LIMIT_PATTERN } from '../../../base/names.js';
 import { validate } from '../../../base/validation/validate.js';
 import { ApiKeys } from '../../../core/access/api-keys.js';
-import type { RecordChange } from '../../../core/journal/changes.js';
+import { applyChange, type PerformChange } from '../../../core/journal/changes.js';
 import { isStoreUnavailable } from '../../../core/journal/record.js';
 import { requireAccess } from '../../../core/permissions.js';
 import { type Amounts, amounts } from '../../../core/policies/budgets/contract.js';
@@ -29,18 +29,18 @@ import {
 } from '../../../core/ports/tenants/contract.js';
 import { TenantExists, TenantNotFound } from './errors.js';
 import type { TenantHost } from './ports.js';
-import { describeTenants, limitOfTenant, readTenant, settingsOfTenant } from './read.js';
+import { describeTenants, limitOfTenant, readTenant } from './read.js';
 import { resumeWaiting } from './remove.js';
 
 /** Customers or teams, as `client.tenants`. See docs/guides/tenants.md. */
 export class Tenants {
   readonly #instance: TenantHost;
   readonly #identity: string;
-  readonly #journal: RecordChange | undefined;
+  readonly #perform: PerformChange;
 
   /** Use client.tenants. */
-  constructor(instance: TenantHost, identity: string, journal?: RecordChange) {
-    this.#journal = journal;
+  constructor(instance: TenantHost, identity: string, perform = applyChange) {
+    this.#perform = perform;
     this.#instance = instance;
     this.#identity = identity;
   }
@@ -51,7 +51,7 @@ export class Tenants {
    */
   async create(given: NewTenant, by = this.#identity): Promise<CreatedTenant> {
     await requireAccess(this.#instance.ports, 'apiKeys', "'tenants.create'");
-    const { tenants, clock } = this.#instance.ports;
+    const { clock } = this.#instance.ports;
     const wanted = validate(newTenant, given, 'The tenant');
     const { name, budget, per, on_budget_spent, concurrency, rate, burst } = wanted;
     const limit = checkLimit(name, { concurrency, rate, burst });
@@ -63,22 +63,29 @@ export class Tenants {
     const fresh: TenantRecord = { name, budget, per, on_budget_spent, created_at, created_by: by };
     await this.#instance.ports.budgets.requireTenants();
     await this.#countUsage(fresh);
-    const record = (await tenants.swap(name, undefined, fresh)) ? fresh : await this.#record(name);
-    if (!isSame(termsOf(record), termsOf(fresh))) throw TenantExists(name);
-    if (record.key !== undefined) {
-      const existing = await this.get(name);
-      if (!isSameLimit(existing.limit ?? {}, limit)) throw TenantExists(name);
-      return existing;
-    }
-    if (isLimiting(limit)) await this.#setLimit(name, limit);
     // Before the key exists, so that no failure can come between its creation and the result.
+    const isNew = await this.#perform('tenant.create', name, () => this.#store(fresh, limit));
     const described = await this.get(name);
-    await this.#journal?.('tenant.create', name, { after: await settingsOfTenant(this.#instance.ports, name) });
+    if (!isNew) return described;
     const first = await this.#createFirstKey(wanted, by);
     if (first === undefined) return this.get(name);
     const { id, label, role, state, expires_at } = first.record;
     const keys = [...described.keys, { id, label, role, state, ...(expires_at && { expires_at }) }];
     return { ...described, keys, key: first.key };
+  }
+
+  /** Resolves to false if an earlier call has completed the tenant. */
+  async #store(fresh: TenantRecord, limit: LimitOptions): Promise<boolean> {
+    const { name } = fresh;
+    const { ports } = this.#instance;
+    const record = (await ports.tenants.swap(name, undefined, fresh)) ? fresh : await this.#record(name);
+    if (!isSame(termsOf(record), termsOf(fresh))) throw TenantExists(name);
+    if (record.key !== undefined) {
+      if (!isSameLimit((await this.get(name)).limit ?? {}, limit)) throw TenantExists(name);
+      return false;
+    }
+    if (isLimiting(limit)) await this.#setLimit(name, limit);
+    return true;
   }
 
   /**
@@ -89,9 +96,7 @@ export class Tenants {
     const { ports } = this.#instance;
     await requireAccess(ports, 'apiKeys', "'tenants.set'");
     const checked = validate(tenantChanges, changes, 'A setting of the tenant');
-    const before = await settingsOfTenant(ports, validate(tenantName, name, 'The tenant'));
-    await this.#apply(name, checked);
-    await this.#journal?.('tenant.set', name, { before, after: await settingsOfTenant(ports, name) });
+    await this.#perform('tenant.set', validate(tenantName, name, 'The tenant'), () => this.#apply(name, checked));
     return this.get(name);
   }
 
