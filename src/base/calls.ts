@@ -59,6 +59,8 @@ export interface HandlerCalls extends Pick<Calls, 'step' | 'once'> {
   readonly gate: Gate;
   /** Makes a write through the gate, and returns the promise to give to the code. `name`: its first argument. */
   watch<T>(method: string, name: unknown, write: () => Promise<T>): Promise<T>;
+  /** watch() for a write whose outcome is recorded, so that later runs receive it in the same order. */
+  watchRecorded<T>(method: string, name: unknown, write: () => Promise<T>): Promise<T>;
   /** The attempt lets this write finish before it is suspended or fails. */
   finishing<T>(write: Promise<T>): Promise<T>;
   /** Every later attempt gets these tasks and runs from the same call. */

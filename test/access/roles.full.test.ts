@@ -189,6 +189,7 @@ describe('objects of an agent', () => {
     lendSlots: { token: 1, lend: true },
     releaseReservation: { token: 1, key: 'a' },
     outlineSteps: { token: 1 },
+    awaitGuard: { token: 1, resident: true },
     resumeCachedWorkflow: { token: 1 },
     beginModelCall: {
       token: 1,

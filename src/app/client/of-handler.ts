@@ -78,7 +78,7 @@ function wrap(caller: Caller, effect: Effect, method: Method): (...args: unknown
     case 'self-recorded':
       return (...args) => calls.watch(name, args[0], () => method(...args));
     default:
-      return (...args) => calls.watch(name, nameOf(args[0]), () => record(caller, effect, method, args));
+      return (...args) => calls.watchRecorded(name, nameOf(args[0]), () => record(caller, effect, method, args));
   }
 }
 

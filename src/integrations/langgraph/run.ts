@@ -71,6 +71,7 @@ export class GraphRun {
     steps.follow({
       currentRun: () => this.#output.currentRun,
       isWorking: () => this.#nodes.isWorking,
+      isRunning: () => this.#nodes.isRunning,
       waitFor: (wait) => this.#nodes.waitFor(wait),
       beforeEffect: (effect) => this.#refusals?.beforeEffect(callingNode(), effect),
     });

@@ -40,6 +40,10 @@ export class RunningNodes extends BaseCallbackHandler {
     this.#saver = saver;
   }
 
+  get isRunning(): boolean {
+    return this.#byRun.size > 0;
+  }
+
   get isWorking(): boolean {
     return this.#hasWork(() => true) || [...this.#byRun.values()].some((node) => node.hasFailed);
   }

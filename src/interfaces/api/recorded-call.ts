@@ -14,7 +14,7 @@ import { CallNotRepeatable, LeaseLost, Suspended } from '../../core/queue/task/e
 import { undoneBy, WORKFLOW_TAG } from '../../core/queue/task/rules/of-workflow.js';
 import { CALL, MAX_CALL_RECORDS } from '../../core/queue/task/rules/reserved-keys.js';
 import { isFinal } from '../../core/tasks/contract.js';
-import { retryOf, wasCancelledWithTree } from '../../core/worker/attempt/failure-records.js';
+import { retryOf, wasCancelledWithTree } from '../../core/worker/attempt/call-records.js';
 import { isOutage } from '../../core/workflows/engine/outage.js';
 import { httpAgentsOf } from '../http-agents/agents.js';
 import type { HttpAttempt } from '../http-agents/budget.js';

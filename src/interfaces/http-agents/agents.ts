@@ -18,6 +18,7 @@ import type { Amounts } from '../../core/policies/budgets/contract.js';
 import { spenderOf } from '../../core/policies/costs/rules.js';
 import { addLabels } from '../../core/policies/labels/add.js';
 import type { Held } from '../../core/policies/locks/store.js';
+import { askGuard, interruptUntrusted } from '../../core/policies/untrusted/gate.js';
 import type { HandoffTerms } from '../../core/ports/handoffs/contract.js';
 import { GRACE_MS } from '../../core/queue/attempt/grace.js';
 import type { AttemptEnd } from '../../core/queue/attempt/rules/verdict.js';
@@ -25,7 +26,7 @@ import { failedWith, reportedFailure } from '../../core/queue/attempt/settle.js'
 import type { RunningAttempt } from '../../core/queue/attempt/store.js';
 import { storeWarning } from '../../core/queue/attempt/warnings.js';
 import { whileJoining } from '../../core/queue/deliver/agent-queues.js';
-import { LeaseLost, Suspended } from '../../core/queue/task/errors.js';
+import { GuardAsks, LeaseLost, Suspended } from '../../core/queue/task/errors.js';
 import { acquiredBy, readBy, type Untrusted } from '../../core/queue/task/untrusted/contract.js';
 import { storedCard } from '../../core/registry/card.js';
 import { type AgentRecord, agentCard, isReplica } from '../../core/registry/contract.js';
@@ -78,6 +79,8 @@ export interface AttemptRef {
   readonly instance?: string | undefined;
   readonly task: string;
   readonly token: number;
+  /** The agent keeps the handler in memory while its task is suspended. */
+  readonly resident?: boolean | undefined;
 }
 
 export class HttpAgents {
@@ -289,7 +292,7 @@ export class HttpAgents {
     return readOutcomes(this.#instance.ports.tasks, task, options, (mark) => this.markUntrusted(attempt, mark));
   }
 
-  /** Marks the task as untrusted. Rejects with LEASE_LOST, or with SUSPENDED if its capability is guarded. */
+  /** Marks the task as untrusted. Rejects with LEASE_LOST, or with SUSPENDED or GUARD_ASKS if it is guarded. */
   async markUntrusted(attempt: AttemptRef, mark: Untrusted): Promise<void> {
     const { task, token, settle } = await this.running(attempt);
     const suspend = async (end: AttemptEnd): Promise<Error> => {
@@ -299,7 +302,18 @@ export class HttpAgents {
     const guarded = { id: task.id, token, message: task, agent: attempt.agent };
     // The agent repeats its request after an outage, and learns from the error that it has lost the task.
     const deps = { instance: this.#instance, attempt: guarded, abandon: () => undefined, suspend };
-    await acquireMark({ ...deps, retry: (call) => call() }, acquiredBy(task.capability, mark));
+    const waitInMemory = attempt.resident ? () => Promise.reject(GuardAsks(task.id)) : undefined;
+    await acquireMark({ ...deps, waitInMemory, retry: (call) => call() }, acquiredBy(task.capability, mark));
+  }
+
+  /** Suspends a resident task if its guard needs an approval, and resolves to whether it has. Rejects with LEASE_LOST. */
+  async awaitGuard(attempt: AttemptRef): Promise<boolean> {
+    const { task, token, settle } = await this.running(attempt);
+    const guarded = { id: task.id, token, message: task, agent: attempt.agent };
+    const mark = task.untrusted;
+    if (mark === undefined || !(await interruptUntrusted(this.#instance, guarded, mark))?.needsApproval) return false;
+    await settle({ ...(await askGuard(this.#instance, guarded, mark)), resident: true, keepsLocks: true });
+    return true;
   }
 
   /** markUntrusted() for what an agent posts. That is its handler's own mark, unless Muster has given it to the agent. */

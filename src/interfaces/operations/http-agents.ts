@@ -22,6 +22,7 @@ import { outcomeOptions, recentOutcome } from '../../core/worker/outcomes/contra
 import { deferral, suspensionTerms } from '../../integrations/ai/remote-contract.js';
 import { type AttemptRef, type HttpAgents, httpAgentsOf } from '../http-agents/agents.js';
 import { deferralIn } from '../http-agents/budget.js';
+import { resident } from '../http-agents/steps/contract.js';
 import { type Operation, operation } from './operation.js';
 import { OF_AGENT } from './scoping.js';
 
@@ -128,7 +129,7 @@ const loanState = gives(
     }),
   }),
 );
-const marking = takes('UntrustedMark', fence.extend(untrusted.shape));
+const marking = takes('UntrustedMark', fence.extend({ ...untrusted.shape, resident }));
 const completion = takes('Completion', fence.extend({ output: json.default(null) }));
 const skipping = takes('Skip', fence.extend({ reason: skipReason }));
 const failure = takes(
@@ -251,12 +252,14 @@ const dependencyResults = operation({
   input: z.strictObject({
     token: z.coerce.number().int().min(0),
     key: z.string().max(256).optional().meta({ description: 'Only this dependency, which must have completed.' }),
+    resident: z.enum(['true', 'false']).optional().meta({ description: resident.description }),
   }),
   output: dependencies,
   answer: 'The results of the completed dependencies, by key.',
-  errors: [...ERRORS, 'NO_DEPENDENCY_RESULT', ...VALUE_ERRORS],
+  errors: [...ERRORS, 'NO_DEPENDENCY_RESULT', 'GUARD_ASKS', ...VALUE_ERRORS],
   ofAgent: ({ agent_id: id }) => id,
-  run: ({ client }, given) => httpAgentsOf(client.instance).dependencies(attemptOf(given), given.key),
+  run: ({ client }, given) =>
+    httpAgentsOf(client.instance).dependencies(attemptOf({ ...given, resident: given.resident === 'true' }), given.key),
 });
 
 const ofTask = { task_id: taskId };
@@ -326,12 +329,12 @@ const recentOutcomes: Operation = {
     'outcomes',
     'readRecentOutcomes',
     'Read the recent failures, refusals and approval comments that a claimed task may learn from',
-    takes('OutcomeQuery', fence.extend(outcomeOptions.shape)),
+    takes('OutcomeQuery', fence.extend({ ...outcomeOptions.shape, resident })),
     async (agents, attempt, options) => ({ outcomes: await agents.recentOutcomes(attempt, options) }),
     {
       output: gives('RecentOutcomes', z.strictObject({ outcomes: z.array(recentOutcome) })),
       answer: 'Newest first. The list is not recorded, so read it in a step if a replay needs the same one.',
-      errors: ['SUSPENDED'],
+      errors: ['SUSPENDED', 'GUARD_ASKS'],
     },
   ),
   scope: { ...OF_AGENT, calls: ({ capabilities = [] }: z.output<typeof outcomeOptions>) => capabilities },
@@ -375,7 +378,7 @@ export const operations = [
     'Mark a task as untrusted, because its handler reads text from outside the fleet',
     marking,
     (agents, attempt, given) => agents.markPosted(attempt, untrusted.parse(given)),
-    { errors: ['SUSPENDED'] },
+    { errors: ['SUSPENDED', 'GUARD_ASKS'] },
   ),
   report('extend', 'extendAttempt', 'Extend the time limit of an attempt', extension, (agents, attempt, given) =>
     agents.extend(attempt, given.seconds * 1000),
@@ -509,6 +512,7 @@ export function report<B extends z.ZodType<Fence>>(
   };
 }
 
-function attemptOf({ agent_id: agent, task_id: task, token, instance }: z.output<typeof params> & Fence): AttemptRef {
-  return { agent, task, token, instance };
+function attemptOf(given: z.output<typeof params> & Fence & Pick<AttemptRef, 'resident'>): AttemptRef {
+  const { agent_id: agent, task_id: task, token, instance, resident } = given;
+  return { agent, task, token, instance, resident };
 }

@@ -5,6 +5,7 @@ import { agentName, taskId } from '../../base/names.js';
 import { gives, takes } from '../../base/validation/named-schemas.js';
 import { VALUE_ERRORS } from '../../core/data/values/errors.js';
 import { handoffTerms } from '../../core/ports/handoffs/contract.js';
+import { httpAgentsOf } from '../http-agents/agents.js';
 import {
   handOffResponse,
   onceFields,
@@ -63,6 +64,7 @@ const takeTurn = operation({
   input: takes('Turn', fence.extend(turnFields)),
   output: gives('TurnResult', turnResponse),
   answer: 'What the code must do next.',
+  errors: [...ofAttempt.errors, 'GUARD_ASKS'],
   run: (caller, given) => turns().takeTurn(requestOf(caller, given), given),
 });
 
@@ -76,6 +78,21 @@ const resumeWorkflow = operation({
   output: gives('CachedResumptionResult', resumeResponse),
   answer: 'Whether the code continues.',
   run: (caller, given) => cached().resume(requestOf(caller, given), given),
+});
+
+const awaitGuard = operation({
+  ...ofAttempt,
+  id: 'awaitGuard',
+  path: 'POST /agents/{agent_id}/tasks/{task_id}/guard',
+  summary: 'Let a resident handler wait for the approval to read untrusted data',
+  description: 'Call it when a request has failed with `GUARD_ASKS`, and then repeat that request.',
+  input: takes('GuardWait', fence.extend({ resident: z.literal(true) })),
+  output: gives('GuardWaitResult', z.strictObject({ resident: z.literal(true).optional() })),
+  answer: 'With `resident`, the task is suspended. Otherwise the guard has decided.',
+  async run(caller, given) {
+    const isSuspended = await httpAgentsOf(caller.client.instance).awaitGuard(requestOf(caller, given).attempt);
+    return isSuspended ? { resident: true } : {};
+  },
 });
 
 const continueUndo = operation({
@@ -136,6 +153,7 @@ const handOffAttempt = operation({
   ),
   output: gives('DurableHandoffResult', handOffResponse),
   answer: 'The attempt has ended, or the handoff was declined.',
+  errors: [...ofAttempt.errors, 'GUARD_ASKS'],
   run(caller, given) {
     const { capability, agent, reason, context, ask, expires_seconds } = given;
     const options = { agent, reason, context, ask, expiresMs: expires_seconds * 1000 };
@@ -143,4 +161,12 @@ const handOffAttempt = operation({
   },
 });
 
-export const operations = [takeTurn, resumeWorkflow, continueUndo, outlineSteps, recordEffect, handOffAttempt];
+export const operations = [
+  takeTurn,
+  resumeWorkflow,
+  awaitGuard,
+  continueUndo,
+  outlineSteps,
+  recordEffect,
+  handOffAttempt,
+];

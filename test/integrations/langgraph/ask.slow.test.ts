@@ -185,13 +185,13 @@ it("hides from ask() the suspension that another node's context causes", async (
   expect(caught).toEqual([]);
 });
 
-it('frees the slot if too many handlers of the agent are waiting', async () => {
+it('finishes every graph although too many nodes of the agent are waiting', async () => {
   const graph = parallel({ node: async (_, runtime) => ({ log: [await ask(stage.client, draft, 'mail', runtime)] }) });
   const options = { concurrency: 1, waiting: 1 };
   const crowded = await agent('crowded', graphCapability('graph', graph), options).start(stage.client);
   try {
     const tasks = [await submit(), await submit(), await submit()];
-    await stage.untilSuspended(tasks[2]!);
+    await stage.untilSuspended(tasks[0]!);
     await stage.start(drafter);
     await Promise.all(tasks.map((task) => stage.client.result(task)));
     expect(calls).toHaveLength(3);

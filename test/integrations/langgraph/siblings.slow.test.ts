@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import * as fc from 'fast-check';
 import { type Context, capability, type Offer } from 'muster';
 import { contextOf, graphCapability } from '../../../src/integrations/langgraph/index.js';
+import { eventually } from '../../support/eventually.js';
 import { caseCount } from '../../support/seeds.js';
 import { FAST_RETRY, parallel, Stage } from './stage.js';
 
@@ -88,6 +89,29 @@ it('suspends a graph for a larger budget only when its other nodes are recorded'
     await stage.client.budgets.raise(task.id, { tokens: 100 });
     await stage.client.result(task);
     expect(payments).toBe(1);
+  } finally {
+    await stage.close();
+  }
+});
+
+it('keeps a node in memory while its task is suspended', async () => {
+  const stage = await Stage.open();
+  let charges = 0;
+  const pay: Tool = async (context) => {
+    charges += 1;
+    await context.approval('ship', { question: 'Ship it?' });
+    return {};
+  };
+  try {
+    await stage.start(graphCapability('desk', nodesOf([pay])));
+    const task = await stage.client.submit('desk', {});
+    await eventually(
+      () => stage.client.task(task),
+      (found) => found?.status === 'suspended',
+    );
+    await stage.client.approve(task);
+    await stage.client.result(task);
+    expect(charges).toBe(1);
   } finally {
     await stage.close();
   }

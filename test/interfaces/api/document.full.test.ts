@@ -560,6 +560,7 @@ describe('every operation', () => {
     expect((await say('releaseReservation', held, { key: 'a' })).status).toBe(204);
     expect((await say('settleReservation', held, { key: 'a', used: { usd: 1 } })).body).toEqual({ left: { usd: 3 } });
     expect((await say('outlineSteps', held, {})).body.steps).toEqual([]);
+    expect((await say('awaitGuard', held, { resident: true })).body).toEqual({});
     expect((await say('resumeCachedWorkflow', held, {})).body).toEqual({});
     const modelCall = { key: 'b', model: { provider: 'openai', name: 'gpt-4o' }, prompt: { sample: 'Hi', bytes: 2 } };
     const unpriced = { ...modelCall, model: { provider: 'openai', name: 'mystery' } };
@@ -1184,6 +1185,7 @@ describe('every error', () => {
     lendSlots: { token: 1, lend: true },
     releaseReservation: { token: 1, key: 'a' },
     outlineSteps: { token: 1 },
+    awaitGuard: { token: 1, resident: true },
     resumeCachedWorkflow: { token: 1 },
     beginModelCall: {
       token: 1,

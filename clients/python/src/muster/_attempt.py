@@ -5,6 +5,7 @@ import contextvars
 import functools
 import os
 import threading
+import weakref
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, asynccontextmanager, contextmanager
 from typing import Any, Protocol
@@ -52,6 +53,20 @@ class Cache(Protocol):
     async def hold(self, attempt: Attempt, size: int) -> None: ...
 
 
+class Resident(Protocol):
+    """The steps of a handler that may wait in memory. See _steps.py."""
+
+    @property
+    def is_resident(self) -> bool: ...
+
+    async def await_guard(self) -> None: ...
+
+
+def guard_asks(error: MusterError) -> bool:
+    """Whether the request must be repeated after Resident.await_guard()."""
+    return error.code == "GUARD_ASKS"
+
+
 class Attempt:
     requester: str | None = None
     """The caller, if this is a request and not a task."""
@@ -67,6 +82,8 @@ class Attempt:
     """Set if the code of a workflow may stay in memory through a suspension."""
     reside: Callable[[Attempt, asyncio.Event], Awaitable[None]] | None = None
     """Keeps a plain handler waiting while its task is suspended. See _residents.py."""
+    steps: weakref.ref[Resident] | None = None
+    """Weak, since a reference cycle would slow down every short task."""
     may_be_resident = False
     """Whether the API may have suspended the task for that."""
     skip_reason: str | None = None
@@ -269,7 +286,21 @@ class Attempt:
         """Marks the task. Await it before the handler gets untrusted data."""
         self.untrusted = strictest(self.untrusted, mark)
         if not self.has_returned:
-            await self.call("untrusted", mark)
+            await self.past_guard(lambda terms: self.call("untrusted", {**mark, **terms}))
+
+    async def past_guard[T](self, request: Callable[[Mapping[str, Any]], Awaitable[T]]) -> T:
+        """Makes a request that may mark the task, and waits in memory if a guard asks. `request` gets extra fields."""
+        steps = self.steps() if self.steps else None
+        # A blocking Client has its own loop, and the handler that waits for it may be blocking the agent's.
+        if steps is None or not steps.is_resident or asyncio.get_running_loop() is not self.loop:
+            return await request({})
+        while True:
+            try:
+                return await request({"resident": True})
+            except MusterError as error:
+                if not guard_asks(error):
+                    raise
+            await steps.await_guard()
 
     @property
     def is_budgeted(self) -> bool:

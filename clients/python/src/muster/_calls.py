@@ -76,7 +76,9 @@ class RecordedCalls:
         # The next attempt may succeed with its first try, so a failed try does not count as an occurrence.
         with self._occurrences[scope, digest].kept_on_success() as occurrence, self._steps.working():
             self._steps.failures.on_effect()
+            self._steps.races.on_work()
             await self._steps.failures.save()
+            await self._steps.races.save()
             name = f"{digest}:{occurrence}"
             self._tries[name] += 1
             fields = {"name": name, "try": self._tries[name]}

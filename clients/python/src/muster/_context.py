@@ -196,8 +196,9 @@ class Context(TaskInfo, Durable):
         return schema_of(returns).parse(result, f"The result of the dependency '{key}'")
 
     async def _dependencies(self, **query: str) -> dict[str, Any]:
-        path = f"{self._attempt.path}/dependencies"
-        return dict(await self._attempt.session.transport.call("GET", path, query={"token": self.token, **query}))
+        attempt, fenced = self._attempt, {"token": self.token, **query}
+        read = functools.partial(attempt.session.transport.call, "GET", f"{attempt.path}/dependencies")
+        return dict(await attempt.past_guard(lambda terms: read(query={**fenced, **terms})))
 
     async def spend(self, /, *, model: str | None = None, **used: float) -> dict[str, float]:
         """Reports usage, such as `usd=0.03, tokens=1200`, and returns the remaining budget. Raises BudgetSpent."""

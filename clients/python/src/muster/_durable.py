@@ -89,10 +89,12 @@ class Durable:
             raise not_supported("A workflow cannot call once()", "use flow.step()")
         is_alone = not steps.is_held
         steps.failures.on_effect(key)
-        with steps.working():
+        steps.races.on_work()
+        with steps.working(), steps.races.effect(key) as await_earlier:
             async with steps.effects[key], timers.around(key):
                 with timers.deferred():
                     found = await steps.call("once", {"key": key, "is_alone": is_alone})
+                    await await_earlier()
                 if "output" not in found:
                     if is_at_top():
                         steps.failures.repeat(code, found.get("failures", ()))

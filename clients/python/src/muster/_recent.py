@@ -34,7 +34,7 @@ class RecentOutcome:
 
 
 async def read_outcomes(attempt: Attempt, options: Mapping[str, Any]) -> Any:
-    outcomes = (await attempt.call("outcomes", options))["outcomes"]
+    outcomes = (await attempt.past_guard(lambda terms: attempt.call("outcomes", {**options, **terms})))["outcomes"]
     # The API has marked the task.
     attempt.untrusted = attempt.untrusted or next((x["untrusted"] for x in outcomes if "untrusted" in x), None)
     return outcomes

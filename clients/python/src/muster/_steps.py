@@ -14,7 +14,7 @@ from contextlib import contextmanager, nullcontext, suppress
 from typing import Any, Protocol
 
 from . import _replays
-from ._attempt import Attempt, Stopping
+from ._attempt import Attempt, Stopping, guard_asks
 from ._caught import CaughtFailures
 from ._changes import Changes
 from ._effect_timers import EffectTimers
@@ -25,6 +25,7 @@ from ._listing import MAX_OPEN
 from ._loop import ObservedTask, Observer, observer, pause
 from ._open_work import WAITS, OpenWork
 from ._outcomes import instead_of, outcome_of
+from ._races import Races
 from ._readings import HandlerReadings, Readings
 from ._repetitions import Repetitions
 from ._step_code import Code, Placeholder, idempotency_key, not_supported, running_step
@@ -78,6 +79,7 @@ class Steps:
         renews_keys: bool | None = None,
     ) -> None:
         self.attempt = attempt
+        attempt.steps = weakref.ref(self)
         self.versions = versions
         self.begun: dict[str, Step] = {}
         self.changes = Changes(self.begun)
@@ -92,6 +94,7 @@ class Steps:
         """The arguments of the context's waits and the states of its effects, by scope, method and key."""
         self.repetitions: defaultdict[object, Repetitions] = defaultdict(Repetitions)
         self.failures = CaughtFailures(attempt)
+        self.races = Races(weakref.proxy(self))
         self.libraries: dict[type, Any] = {}
         """What integrations keep for this attempt, by its class."""
         self.probation: Probation | None = None
@@ -148,6 +151,17 @@ class Steps:
         """Held while the task may be suspended with its code in memory."""
         return asyncio.Lock()
 
+    @functools.cached_property
+    def _guarding(self) -> asyncio.Lock:
+        """Held during a turn and while a guard asks, since a turn would withdraw the guard's question."""
+        return asyncio.Lock()
+
+    async def await_guard(self) -> None:
+        """Waits in memory for the approval to read untrusted data. It may return earlier."""
+        with self.hold():
+            async with self._guarding:
+                await self.call_in_memory("guard", {})
+
     @property
     def is_resident(self) -> bool:
         """Whether the code waits in memory. A workflow resumes from its history, and an idle graph from its state."""
@@ -181,7 +195,8 @@ class Steps:
     async def call(self, verb: str, body: Mapping[str, Any]) -> Json:
         await self.readings.save()
         await self.failures.save()
-        return await self._turns.call(verb, body)
+        await self.races.save()
+        return await self.attempt.past_guard(lambda _: self._turns.call(verb, body))
 
     def declare(self, name: str, role: str) -> None:
         """A library is about to begin this step as a 'model' call, as part of a 'tool' call, or for 'bookkeeping'."""
@@ -206,6 +221,7 @@ class Steps:
                 self._finalize_failures()
             if not is_timer(name):
                 self.failures.on_effect()
+                self.races.on_work()
             command = {**command, **present(undo=undo and True), "locks": held_locks.get()}
             step = Step(command, self.attempt.loop.create_future(), code, undo, self._received)
             self.begun[name] = step
@@ -239,7 +255,10 @@ class Steps:
             ended.set_result(None)
 
     async def admitted(self, name: str) -> None:
-        """For an effect that is no open step. Waits until a probation lets it start."""
+        """For an effect that is no open step. Waits until a guard and a probation let it start."""
+        if self.attempt.untrusted is not None:
+            async with self._guarding:
+                pass
         if self.probation is not None:
             may_start = asyncio.Event()
             self.probation.admit(name, may_start.set)
@@ -554,6 +573,23 @@ class Steps:
         if "end" not in report:
             await self.failures.save()
             await self.timers.save()
+            await self.races.save()
+        mode = report.get("mode")
+        while not (mode == "suspend" and self.is_resident and self.is_held):
+            try:
+                async with self._guarding:
+                    return await self._send_turn(report, steps)
+            except MusterError as error:
+                if not guard_asks(error):
+                    raise
+            # Such a turn may be abandoned, or holds `_staying`. The poll that follows it waits for the guard.
+            if mode in ("wait", "suspend"):
+                self._news.set()
+                break
+            await self.await_guard()
+        return {}
+
+    async def _send_turn(self, report: Json, steps: Iterable[Step] | None) -> Json:
         self.attempt.output.keep()
         closed = [name for name in self._changed if name not in self._open]
         if steps is None:
@@ -664,6 +700,9 @@ class Steps:
         step = self.begun[name]
         if step.command["kind"] != completion["kind"]:
             return False
+        if self.effects and name in self._open and not is_timer(name):
+            await self.races.await_earlier(name)
+            self.races.on_outcome(name, step.completion)
         if self._open.pop(name, None) is not None:
             self._changed[name] = None
             self._started.discard(name)

@@ -17,7 +17,7 @@ import { levelOfTask } from '../../../core/queue/task/rules/level.js';
 import type { Untrusted } from '../../../core/queue/task/untrusted/contract.js';
 import { taskTraceparent } from '../../../core/spans.js';
 import { heldAttempt, settleFor, settleForDeps } from '../../../core/tasks/on-behalf/settle.js';
-import { hasEverFailed } from '../../../core/worker/attempt/failure-records.js';
+import { hasEverFailed } from '../../../core/worker/attempt/call-records.js';
 import { databaseRefusal, needsDatabase, outageRefusal } from '../../../core/workflows/histories/needs-database.js';
 import type { Instance } from '../../instance.js';
 import type { InputCheck } from './input-check.js';

@@ -20,6 +20,8 @@ export interface GuardedAttempt {
   readonly agent: string | Offering;
 }
 
+type Suspension = Extract<AttemptEnd, { kind: 'suspended' }>;
+
 /** Ends an attempt whose task has just been marked. The task is ready again immediately, and admitUntrusted() decides. */
 const BACK_TO_GATE = { kind: 'suspended', for: [], afterMs: 0 } as const satisfies AttemptEnd;
 
@@ -32,7 +34,7 @@ export async function admitUntrusted(
   attempt: GuardedAttempt,
   mark: Untrusted,
 ): Promise<AttemptEnd | 'cancelled' | undefined> {
-  const { id, token, message } = attempt;
+  const { id, message } = attempt;
   const { capability } = message;
   const obstacle = await obstacleTo(instance, attempt, mark);
   if (obstacle === undefined) return undefined;
@@ -45,6 +47,13 @@ export async function admitUntrusted(
     });
     return 'cancelled';
   }
+  return askGuard(instance, attempt, mark);
+}
+
+/** Requests the approval, and resolves to the suspension that waits for it. */
+export async function askGuard(instance: CoreInstance, attempt: GuardedAttempt, mark: Untrusted): Promise<Suspension> {
+  const { id, token } = attempt;
+  const { capability } = attempt.message;
   const key = UNTRUSTED_APPROVAL + capability;
   const question = `Run '${capability}' on untrusted work from ${await namedChain(instance, mark)}?`;
   const { outcome } = await instance.ports.tasks.observe({ id, token, approvals: [{ key, question }] });
@@ -58,10 +67,12 @@ async function namedChain({ ports }: CoreInstance, mark: Untrusted): Promise<str
   return chainText({ ...mark, via: mark.via?.map((id) => tasks.find((task) => task.id === id)?.capability ?? id) });
 }
 
-/** The end of a running attempt whose task has become untrusted, or undefined if its handler may continue. */
+/** For a running attempt whose task has become untrusted. undefined: its handler may continue. */
 export async function interruptUntrusted(instance: CoreInstance, attempt: GuardedAttempt, mark: Untrusted) {
-  if ((await obstacleTo(instance, attempt, mark)) === undefined) return undefined;
-  return { ...BACK_TO_GATE, keepsLocks: await isBegunWorkflow(instance, attempt.id) };
+  const obstacle = await obstacleTo(instance, attempt, mark);
+  if (obstacle === undefined) return undefined;
+  const end: Suspension = { ...BACK_TO_GATE, keepsLocks: await isBegunWorkflow(instance, attempt.id) };
+  return { end, needsApproval: obstacle === 'ask' };
 }
 
 /** The guard that applies, or the refusal of a person, which outlasts the guard. */

@@ -135,6 +135,12 @@ export const Suspended = defineError(
   (id: string, what: string) =>
     `The handler of task '${id}' is waiting for ${what}, so this attempt is suspended. The handler reruns from the start when the wait completes.`,
 );
+export const GuardAsks = defineError(
+  'GUARD_ASKS',
+  { status: 409, retryable: false },
+  (id: string) =>
+    `The handler of task '${id}' may read untrusted data only after an approval. Wait for it with a request to the task's path /guard, and then repeat this request.`,
+);
 export const CallNotRepeatable = defineError(
   'CALL_NOT_REPEATABLE',
   { status: 409, retryable: false },

@@ -52,12 +52,12 @@ import { HandlerReadings } from '../readings/input.js';
 import { Directory } from '../workspace/directory.js';
 import type { Workspace } from '../workspace/workspace.js';
 import type { AttemptBudget } from './budget.js';
+import { hasEverFailed } from './call-records.js';
 import type { AttemptChunks } from './chunks.js';
 import type { Context, Log } from './context.js';
 import { dependenciesOf, dependencyMethod } from './dependencies.js';
 import { EffectKeys } from './effect-keys.js';
 import { Effects } from './effects.js';
-import { hasEverFailed } from './failure-records.js';
 import { AttemptGate } from './gate.js';
 import { askToContinue } from './hold.js';
 import type { Lifetime } from './lifetime.js';
@@ -66,6 +66,7 @@ import type { AttemptHolder } from './lock-holder.js';
 import type { OfferedTask } from './offered-task.js';
 import type { OperationPromise } from './operation.js';
 import { Operations } from './operations.js';
+import type { OrderedCall } from './outcome-order.js';
 import { RecordedCalls } from './recorded-calls.js';
 import type { RecordedWaits } from './recorded-waits.js';
 import type { Resources } from './resources.js';
@@ -266,6 +267,10 @@ export class Attempt implements Context, Host {
       },
       once: (spec, write) => calls.once(spec, write),
       watch: (method, name, write) => this.watch(method, name, gate.write(write)),
+      watchRecorded: (method, name, write) => {
+        const ordered = this.#inOrder(method, name);
+        return this.watch(method, name, gate.write(write), ordered);
+      },
       finishing: (write) => calls.finishing(write),
       onSubmitted: (ids) => {
         for (const id of ids) this.recordedWaits.submitted.add(id);
@@ -371,8 +376,7 @@ export class Attempt implements Context, Host {
     const { AttemptLogs } = require('./logs.js') as typeof import('./logs.js');
     const { id, run, attempt, traceparent, agent } = this;
     const step = () => this.#resources.calls?.stepOrNode;
-    const mayResume = attempt > 1 && !this.hasFailed && !this.#offer?.record.tags.includes(WORKFLOW_TAG);
-    this.#resources.log ??= new AttemptLogs({ instance: this.client.instance, author: this, agent, step, mayResume });
+    this.#resources.log ??= new AttemptLogs({ instance: this.client.instance, author: this, agent, step });
     if (!this.#lifetime.isOpen) void this.#resources.log.end();
     const subject = { task_id: id, run_id: run, ...inTree(id, this.root, this.message.step), attempt, traceparent };
     const isReplaying = (): boolean => this.#resources.steps?.workflow?.execution.isReplaying === true;
@@ -517,9 +521,24 @@ export class Attempt implements Context, Host {
   ): Promise<Stored<T>> => {
     refuseOptions('context.once', surplus);
     const group = () => (promise as OperationPromise<Stored<T>>).group;
-    const promise: Promise<Stored<T>> = this.watch('context.once', key, this.#once(effectKey(key), act, group));
+    const ordered = this.#inOrder('context.once', key);
+    const run = (idempotencyKey: string) => {
+      ordered?.onRun();
+      return act(idempotencyKey);
+    };
+    const promise: Promise<Stored<T>> = this.watch(
+      'context.once',
+      key,
+      this.#once(effectKey(key), run, group),
+      ordered,
+    );
     return promise;
   };
+
+  /** See outcome-order.ts. */
+  #inOrder(method: string, subject: unknown, isWait?: boolean): OrderedCall | undefined {
+    return this.#isPlain && !this.#lifetime.isAborted ? this.calls.inOrder(method, subject, isWait) : undefined;
+  }
 
   #once<T>(
     key: string,
@@ -566,6 +585,7 @@ export class Attempt implements Context, Host {
     const effect = this.#effectKeys!.follow(pass, key, (onRun) => {
       const guarded = async (idempotencyKey: string): Promise<T> => {
         onRun();
+        if (this.marking !== undefined) await this.marking;
         if (guard !== undefined) await guard.beforeWork();
         return repeatable(() => run(key, idempotencyKey, guard === undefined ? key : undefined));
       };
@@ -638,8 +658,15 @@ export class Attempt implements Context, Host {
 
   #step<T>(method: string, key: unknown, use: (open: OpenSteps) => Promise<T>): Promise<T> {
     this.#resources.calls?.onStep();
-    const begin = () => this.steps.with(this.order.deferred(this.#deps.clock.monotonic(), use));
-    return this.watch(method, key, this.haltIfSuspended() ?? begin());
+    const ordered = this.#inOrder(method, key, true);
+    const useInOrder = (open: OpenSteps): Promise<T> => {
+      const { unrecorded } = open.execution;
+      const ended = use(open);
+      if (open.execution.unrecorded > unrecorded || method === 'context.handOff') ordered?.onRun();
+      return ended;
+    };
+    const begin = () => this.steps.with(this.order.deferred(this.#deps.clock.monotonic(), useInOrder));
+    return this.watch(method, key, this.haltIfSuspended() ?? begin(), ordered);
   }
 
   /** The code has returned `result`. Resolves to it once the work that the code has not awaited has finished. */
@@ -668,11 +695,11 @@ export class Attempt implements Context, Host {
   }
 
   /** Returns the promise to give to the code. See operations.ts. */
-  readonly watch = <T>(method: string, name: unknown, promise: Promise<T>): Promise<T> => {
+  readonly watch = <T>(method: string, name: unknown, promise: Promise<T>, ordered?: OrderedCall): Promise<T> => {
     // Compensation stops the replay at any point.
     if (this.#resources.calls?.isReplaying) return markHandled(promise);
     this.#resources.operations ??= new Operations(() => this.#onOperationFailed());
-    return this.#resources.operations.watch(method, name, promise);
+    return this.#resources.operations.watch(method, name, promise, ordered);
   };
 
   /** Reports a mistake in the code, which does not fail the task. */
@@ -781,9 +808,13 @@ export class Attempt implements Context, Host {
   }
 
   /** A workflow resumes from its history, and a graph from its checkpoint. */
+  get #isPlain(): boolean {
+    return !(this.#isWorkflow || this.resumesFromRecords || this.#resources.steps?.skipsReplay === true);
+  }
+
+  /** A checkpoint has nothing of a node that has not ended. */
   get isResident(): boolean {
-    const isReplayed = this.#isWorkflow || this.resumesFromRecords || this.#resources.steps?.skipsReplay === true;
-    return this.caching !== undefined && !isReplayed;
+    return this.caching !== undefined && (this.#isPlain || this.#resources.calls?.graph?.isRunning() === true);
   }
 
   reside(end: Suspension): Promise<void> {
@@ -802,7 +833,7 @@ export class Attempt implements Context, Host {
     this.startedAt = this.#deps.clock.monotonic();
     this.#log = undefined;
     this.#resources.waits?.renewLoan();
-    if (this.isResident) this.#resources.steps?.onResumed();
+    if (!this.#isWorkflow) this.#resources.steps?.onResumed();
   }
 
   onCaughtUp(): void {
@@ -875,10 +906,27 @@ export class Attempt implements Context, Host {
       // Code that outlives its handler cannot abandon the attempt, which may still be settling.
       abandon: (why) => this.#lifetime.isOpen && this.abandon(why),
       suspend: (end) => this.suspend(end),
+      waitInMemory: this.isResident ? (ask) => this.#awaitGuard(ask) : undefined,
     };
     this.#resources.marking = acquireMark(deps, mark, this.#resources.marking);
     return this.#resources.marking;
   };
+
+  get marking(): Promise<void> | undefined {
+    return this.#resources.marking;
+  }
+
+  async #awaitGuard(ask: () => Promise<Suspension>): Promise<void> {
+    const release = this.#resources.steps?.holdHandler();
+    try {
+      const end = await ask();
+      this.signal.throwIfAborted();
+      if (!this.#lifetime.isOpen) throw LeaseLost(this.id);
+      await untilAborted(this.reside(end), this.signal);
+    } finally {
+      release?.();
+    }
+  }
 
   /** A copy, because descendants inherit the message's labels. */
   get labels(): Context['labels'] {

@@ -7,11 +7,10 @@ import type { Clock } from '../../../base/time/clock.js';
 
 /** How long a new call waits for other branches of the code to reach the earlier calls. */
 const CATCH_UP_MS = 5000;
-const MAX_BATCH = 1000;
 
 export interface SeriesStore {
-  /** The calls at these positions, which start at 1. */
-  read(positions: readonly number[]): Promise<readonly (string | undefined)[]>;
+  read(): Promise<readonly string[]>;
+  /** Positions start at 1. */
   write(position: number, call: string): Promise<unknown>;
 }
 
@@ -58,12 +57,9 @@ export class CallSeries {
   }
 
   async #load(): Promise<void> {
-    for (let from = 1, count = 4; ; from += count, count = Math.min(count * 4, MAX_BATCH)) {
-      for (const call of await this.#store.read(Array.from({ length: count }, (_, i) => from + i))) {
-        if (call === undefined) return;
-        this.#stored.add(call);
-        if (!this.#reached.has(call)) this.#unreached.add(call);
-      }
+    for (const call of await this.#store.read()) {
+      this.#stored.add(call);
+      if (!this.#reached.has(call)) this.#unreached.add(call);
     }
   }
 }

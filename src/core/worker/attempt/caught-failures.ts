@@ -7,7 +7,7 @@
 import { markHandled } from '../../../base/async/mark-handled.js';
 import { errorsIn } from '../../tasks/replay/blame.js';
 import { decodeValue, ErrorClasses, encodeError } from '../../workflows/engine/values.js';
-import { failureKey, withdrawalKey } from './failure-records.js';
+import { failureKey, withdrawalKey } from './call-records.js';
 
 export type StoredFailure = ReturnType<typeof encodeError> & {
   /** The class of the error, if the code has begun an effect after it. */

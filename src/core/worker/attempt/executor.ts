@@ -366,8 +366,8 @@ export class Executor {
   async #threw(thrown: unknown): Promise<AttemptEnd> {
     const resources = this.#resources;
     resources.order.close();
-    const withdrawn = resources.calls?.failures
-      .onThrown(thrown)
+    const withdrawn = resources.calls
+      ?.onThrown(thrown)
       .catch((error) => reportFailure(this.#deps.emitter, 'withdraw a failure', error));
     // In a workflow, effects are steps, for which the engine waits.
     const recorded = this.isWorkflow ? undefined : resources.effects?.close();

@@ -21,8 +21,6 @@ export interface AttemptLogsDeps {
   readonly agent: string;
   /** The step whose code is calling. */
   readonly step: () => string | undefined;
-  /** Whether this may be a plain handler that resumes after a wait. */
-  readonly mayResume: boolean;
 }
 
 export class AttemptLogs implements LineKeeper {
@@ -31,15 +29,12 @@ export class AttemptLogs implements LineKeeper {
   /** The latest lines, while the store lags behind. Older ones would be dropped by the store anyway. */
   #backlog: Items[] = [];
   #skipped = 0;
-  /** undefined until the lines of earlier attempts are read. */
-  #isNew: ((line: Items) => boolean) | undefined;
   #draining: Promise<void> | undefined;
   /** By the monotonic clock. */
   #endedAt: number | undefined;
 
   constructor(deps: AttemptLogsDeps) {
     this.#deps = deps;
-    if (!deps.mayResume) this.#isNew = () => true;
   }
 
   accepts(level: LogLevel): boolean {
@@ -52,9 +47,7 @@ export class AttemptLogs implements LineKeeper {
     const isOver = (): boolean => clock.monotonic() - (this.#endedAt ?? Infinity) > RETRY_MS;
     this.#appender ??= instance.outputWriter.open('logs', author, { isOver });
     const change = { items: [encodeLine({ ...line, at: Math.floor(clock.now()), agent })], step: step() };
-    if (this.#isNew?.(change) === false) return;
-    if (this.#isNew !== undefined && this.#backlog.length === 0 && this.#appender.pendingBytes < BATCH_BYTES)
-      this.#appender.push(change);
+    if (this.#backlog.length === 0 && this.#appender.pendingBytes < BATCH_BYTES) this.#appender.push(change);
     else if (this.#backlog.push(change) > MAX_LOG_LINES) {
       this.#backlog.shift();
       this.#skipped += 1;
@@ -81,20 +74,9 @@ export class AttemptLogs implements LineKeeper {
     return within(clock, FLUSH_MS, this.#drain(this.#appender));
   }
 
-  async #dropRepeats(): Promise<void> {
-    const { instance, author } = this.#deps;
-    const { newLinesFilter } = require('./repeated-lines.js') as typeof import('./repeated-lines.js');
-    this.#isNew = await newLinesFilter(instance, author).catch((error) => {
-      reportFailure(instance.emitter, 'read log lines', error);
-      return () => true;
-    });
-    this.#backlog = this.#backlog.filter(this.#isNew);
-  }
-
   /** Writes until no line is left, including those that are logged meanwhile. */
   #drain(appender: Appender): Promise<void> {
     const drain = async (): Promise<void> => {
-      if (this.#isNew === undefined) await this.#dropRepeats();
       do {
         await appender.flush();
         for (const change of this.#backlog.splice(0)) {

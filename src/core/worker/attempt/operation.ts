@@ -5,6 +5,7 @@
 // different ones for values.
 
 import { WatchedPromise } from '../../../base/async/watched-promise.js';
+import type { OrderedCall } from './outcome-order.js';
 
 interface Combination {
   readonly onFulfilled: unknown;
@@ -37,12 +38,18 @@ export class OperationPromise<T> extends Promise<T> {
     });
   }
 
-  /** Settles when `source` does. `onEnd` is called first, and returns whether the code may see the outcome. */
-  static of<T>(source: Promise<T>, onEnd: (failure?: { readonly error: unknown }) => boolean): OperationPromise<T> {
+  /** Settles after `source`, in the order of outcome-order.ts. `onEnd` is called first, and returns whether the code may see the outcome. */
+  static of<T>(
+    source: Promise<T>,
+    onEnd: (failure?: { readonly error: unknown }) => boolean,
+    ordered?: OrderedCall,
+  ): OperationPromise<T> {
+    const whenDue = (deliver: () => unknown) => (ordered === undefined ? deliver() : ordered.onEnd(deliver));
     const promise = new OperationPromise<T>((resolve, reject) => {
-      const onValue = (value: T) => onEnd() && resolve(value);
+      const onValue = (value: T) => whenDue(() => onEnd() && resolve(value));
+      const onError = (error: unknown) => whenDue(() => onEnd({ error }) && reject(error));
       // Not its own `then`, which would count as awaiting it.
-      Promise.prototype.then.call(source, onValue as () => void, (error) => onEnd({ error }) && reject(error));
+      Promise.prototype.then.call(source, onValue as () => void, onError);
     });
     Promise.prototype.then.call(promise, undefined, ignore);
     promise.#source = source;

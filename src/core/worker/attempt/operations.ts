@@ -7,6 +7,7 @@
 import { afterMicrotasks } from '../../../base/async/event-loop.js';
 import { MAX_TOOL_ERRORS } from '../../queue/task/rules/tool-errors.js';
 import { OperationPromise } from './operation.js';
+import type { OrderedCall } from './outcome-order.js';
 
 /** These have no effect of their own. The code may leave a listener open on purpose. */
 const LISTENERS = ['flow.event', 'inbox.receive', 'context.askCaller', 'context.result', 'context.vote'];
@@ -64,8 +65,8 @@ export class Operations {
   }
 
   /** Returns the promise to give to the code. */
-  watch<T>(method: string, name: unknown, source: Promise<T>): Promise<T> {
-    const promise = OperationPromise.of(source, (failure) => this.#onEnd(operation, failure));
+  watch<T>(method: string, name: unknown, source: Promise<T>, ordered?: OrderedCall): Promise<T> {
+    const promise = OperationPromise.of(source, (failure) => this.#onEnd(operation, failure), ordered);
     const isDoubtful = this.#finishing?.isDoubtful === true;
     const operation: Operation = {
       method,

@@ -8,6 +8,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { untilStored } from '../../../base/async/retry-call.js';
+import { inBackground } from '../../../base/async/service.js';
 import type { Call, CallSpec, Calls } from '../../../base/calls.js';
 import { NotSupported } from '../../../base/errors/errors.js';
 import { MusterError } from '../../../base/errors/muster-error.js';
@@ -21,9 +22,10 @@ import type { TaskLookup } from '../../queue/task/lookup.js';
 import { CALL, MAX_CALLS } from '../../queue/task/rules/reserved-keys.js';
 import { isFinal, MAX_STEP } from '../../tasks/contract.js';
 import type { EffectStore, OnceAnswer } from '../../tasks/effects/store.js';
+import { readFailures, readList, recordOf, retryOf, wasCancelledWithTree } from './call-records.js';
 import { CallSeries } from './call-series.js';
 import { CaughtFailures, type Fallible, type StoredFailure } from './caught-failures.js';
-import { readFailures, recordOf, retryOf, wasCancelledWithTree } from './failure-records.js';
+import { type OrderedCall, OutcomeOrder } from './outcome-order.js';
 
 export interface RecordedCallsDeps {
   readonly id: string;
@@ -80,12 +82,17 @@ interface Occurrence {
   readonly of: string | undefined;
 }
 
+/** The prefix of the lists of outcome-order.ts. */
+const ORDER = `${CALL}order `;
+
 const currentScope = new AsyncLocalStorage<Scope>();
 
 /** The nodes of a graph, which are work that the engine cannot see. */
 export interface GraphNodes {
   /** Whether a suspension would discard the work of a node. */
   isWorking(): boolean;
+  /** Whether a node has begun and not ended, even if it only waits. */
+  isRunning(): boolean;
   /** The calling node waits for this. */
   waitFor(wait: Promise<unknown>): void;
   /** Throws if the calling node must not begin this effect. */
@@ -104,6 +111,7 @@ export class RecordedCalls implements Calls {
   /** By wait: how often the code has begun it. */
   readonly #waits = new Map<string, number>();
   #deaths: number | undefined;
+  #order: OutcomeOrder | undefined;
   readonly #inProgress = new Set<Promise<unknown>>();
 
   constructor(deps: RecordedCallsDeps) {
@@ -263,6 +271,34 @@ export class RecordedCalls implements Calls {
     return this.#scope.pass === undefined && this.node === undefined;
   }
 
+  /** A plain handler calls once(), a write or a wait. undefined: later runs may not reach this call. */
+  inOrder(method: string, subject: unknown, isWait = false): OrderedCall | undefined {
+    if (!this.#isAtTop) return undefined;
+    this.#order ??= this.#openOrder();
+    const name = propertyOf(subject, 'id') ?? subject;
+    return this.#order.begin(method, typeof name === 'string' ? name : '', isWait);
+  }
+
+  #openOrder(): OutcomeOrder {
+    const { id, tasks, clock, emitter, isOver, isFirst, handler } = this.#deps;
+    const read = () => readList<string[]>(tasks, id, ORDER);
+    const onUnread = (error: Error): never[] => {
+      handler!.refuse(error);
+      return [];
+    };
+    const retrying = { what: 'read the order of outcomes', clock, emitter, isOver };
+    return new OutcomeOrder({
+      earlier: isFirst ? undefined : untilStored(retrying, read).catch(onUnread),
+      write: (number, ids) => inBackground(emitter, 'record the order of outcomes', this.#keep(ORDER + number, ids)),
+    });
+  }
+
+  /** See CaughtFailures.onThrown. */
+  onThrown(thrown: unknown): Promise<void> {
+    this.#order?.close();
+    return this.failures.onThrown(thrown);
+  }
+
   /** The code begins a step. Its records follow those of the failures on the same connection. */
   onStep(): void {
     if (this.#isAtTop) void this.failures.onEffect();
@@ -326,13 +362,7 @@ export class RecordedCalls implements Calls {
     const { id, tasks, clock, handler } = this.#deps;
     if (!handler?.isWorkflow()) return undefined;
     const prefix = `${CALL}${digestOf([name, target, handler.epoch()])} `;
-    const read = async (positions: readonly number[]) => {
-      const found = await tasks.observe({ id, keys: positions.map((position) => prefix + position) });
-      return positions.map((_, i) => {
-        const json = found.outcome === 'seen' ? found.values[i] : undefined;
-        return json === undefined ? undefined : (JSON.parse(json) as string);
-      });
-    };
+    const read = () => readList<string>(tasks, id, prefix);
     const write = (position: number, call: string) => this.#keep(prefix + position, call);
     return this.#series.getOrInsertComputed(prefix, () => new CallSeries({ read, write }, clock));
   }

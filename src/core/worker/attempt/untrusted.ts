@@ -5,7 +5,7 @@ import type { Await } from '../../../base/waiting.js';
 import type { RunningWork } from '../../context/running-work.js';
 import type { CoreInstance } from '../../instance.js';
 import type { LockHolder } from '../../policies/locks/keeper.js';
-import { type GuardedAttempt, interruptUntrusted } from '../../policies/untrusted/gate.js';
+import { askGuard, type GuardedAttempt, interruptUntrusted } from '../../policies/untrusted/gate.js';
 import { LeaseLost } from '../../queue/task/errors.js';
 import type { Origin } from '../../queue/task/origin.js';
 import { passedOn, strictest, type Untrusted } from '../../queue/task/untrusted/contract.js';
@@ -20,14 +20,16 @@ export interface AcquiringDeps {
   /** Each ends the attempt, and suspend() returns the error for its handler. */
   readonly abandon: (why: Error) => void;
   readonly suspend: (end: Suspension) => Error | Promise<Error>;
+  /** Set if the handler can wait for an approval in memory. `ask` requests it. It may resolve before the wait has ended. */
+  readonly waitInMemory?: ((ask: () => Promise<Suspension>) => Promise<void>) | undefined;
 }
 
 /**
  * Stores the mark of a running task. The handler must get the untrusted data only after this resolves. Rejects with
- * SUSPENDED if a guard has to decide first, or with LEASE_LOST. `earlier`: the acquisition of the mark that it replaces.
+ * SUSPENDED if a guard ends the attempt, or with LEASE_LOST. `earlier`: the acquisition of the mark that it replaces.
  */
 export function acquireMark(
-  { instance, attempt, retry, abandon, suspend }: AcquiringDeps,
+  { instance, attempt, retry, abandon, suspend, waitInMemory }: AcquiringDeps,
   mark: Untrusted,
   earlier?: Promise<void>,
 ): Promise<void> {
@@ -39,8 +41,12 @@ export function acquireMark(
       abandon(lost);
       throw lost;
     }
-    const end = await retry(() => interruptUntrusted(instance, attempt, mark));
-    if (end !== undefined) throw await suspend(end);
+    for (;;) {
+      const stop = await retry(() => interruptUntrusted(instance, attempt, mark));
+      if (stop === undefined) return;
+      if (!stop.needsApproval || waitInMemory === undefined) throw await suspend(stop.end);
+      await waitInMemory(() => retry(() => askGuard(instance, attempt, mark)));
+    }
   };
   return markHandled(acquire());
 }

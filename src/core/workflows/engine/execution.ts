@@ -210,6 +210,11 @@ export class Execution implements Engine {
     return this.#history.progress;
   }
 
+  /** See StepRunner.unrecorded. */
+  get unrecorded(): number {
+    return this.#steps.unrecorded;
+  }
+
   /** The position in the history of the end that the code has received last. */
   get reached(): number {
     return this.#steps.lastDelivered?.number ?? 0;

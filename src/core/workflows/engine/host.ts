@@ -107,8 +107,10 @@ export interface Host {
   /** The code has reached the step with this scope, which may have finished in an earlier attempt. */
   reachChunks(scope: string): void;
   readonly untrusted: Untrusted | undefined;
-  /** Marks the task. Await it before the code gets untrusted data. Rejects with SUSPENDED if a guard must decide. */
+  /** Marks the task. Await it before the code gets untrusted data. If a guard must decide, it waits in memory or rejects with SUSPENDED. */
   readUntrusted(mark: Untrusted): Promise<void>;
+  /** The latest result of readUntrusted(). Unset if the code runs in an HTTP agent. */
+  readonly marking?: Promise<void> | undefined;
   /** Ends the attempt, and returns the SUSPENDED error. */
   suspend(end: EarlyEnd): Error;
   /** After a suspension: stops the calling code permanently. Unset if the code runs in an HTTP agent. */
@@ -120,10 +122,10 @@ export interface Host {
    * must end, as after any suspension. For an HTTP agent, it ends the turn.
    */
   cache(end: Suspension, bytes: number): Promise<boolean>;
-  /** Whether the code is a plain handler that stays in memory through every wait. See worker/attempt/residence.ts. */
+  /** Whether the code stays in memory through a wait: a plain handler, or a node of a graph. See worker/attempt/residence.ts. */
   readonly isResident: boolean;
   /**
-   * Suspends the task of such a handler. Resolves when the handler continues, which may be before the wait has ended.
+   * Suspends the task of such code. Resolves when the handler continues, which may be before the wait has ended.
    * Never settles if the attempt ends instead. For an HTTP agent, it ends the request.
    */
   reside(end: Suspension): Promise<void>;

@@ -71,6 +71,8 @@ export class Observer {
 
   /** `count`: see Agenda.select(). */
   async observe(agenda: Agenda, count: number): Promise<Findings> {
+    // The list of approvals would replace the question of a guard.
+    if (this.#host.marking !== undefined) await this.#host.marking;
     const { unscheduled, followed } = agenda;
     const { now, values, awaited } = await this.#readAnswers(agenda, unscheduled);
     const cycles = JSON.parse(values.get(WAIT_CYCLES) ?? '[]') as TaskCycle[];

@@ -103,6 +103,8 @@ export const never = (): Promise<never> => new Promise(() => undefined);
 const NO_CLASSES = new ErrorClasses([], true);
 
 export class StepRunner {
+  /** How many steps the code has begun whose end the history did not have. */
+  unrecorded = 0;
   readonly activity: Activity;
   readonly #deps: StepRunnerDeps;
   readonly #host: Host;
@@ -285,6 +287,7 @@ export class StepRunner {
       this.#deliveries.offer(this.#readAgain(step, recorded));
       return ended;
     }
+    this.unrecorded += 1;
     this.#changes.onOpen(step.name);
     if (wait !== undefined && isCurrent && step.kind !== 'step' && step.kind !== 'update') this.#resume(step, wait);
     else if (wait?.ended !== undefined && this.#trial === undefined) this.#resumeEnded(wait.at, wait.ended);

@@ -92,7 +92,7 @@ export class TaskSteps {
       message,
       scopedKey: (key) => execution.scopedKey(key),
       mayVary: () => this.workflow === undefined,
-      isResident: () => this.host.isResident,
+      isResident: () => this.host.isResident && !this.skipsReplay,
       pass: () => this.host.calls.node ?? this.host.calls.pass,
     });
     this.#open = { execution, steps, handOffs: new HandOffs(this.host, execution) };

@@ -45,7 +45,7 @@ export class TaskView {
     return this.call(async () => {
       const sentAt = clock.monotonic();
       // Only code that is replayed after a wait needs the release that has written its history.
-      const pins = this.#pin === undefined && !this.#host.isResident;
+      const pins = this.#pin === undefined && (!this.#host.isResident || this.#host.calls.graph !== undefined);
       const seen = await tasks.observe({ id, token, keys, ...more, pins, agentRelease });
       if (seen.outcome !== 'seen') throw lose(this.#host);
       this.wasWoken ||= seen.isWoken;

@@ -447,7 +447,7 @@ export const onceFields = {
   output: json.optional().meta({ description: 'The result to record. Omit it to look up the key.' }),
   is_reading: z.boolean().optional().meta({
     description:
-      "True: `output` is what a handler's schema has made of its input. No budget or limit of effects applies.",
+      "True: `output` is the SDK's own record, such as what a handler's schema has made of its input. No budget or limit of effects applies.",
   }),
   failure: z
     .strictObject({

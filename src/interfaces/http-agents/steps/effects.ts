@@ -2,7 +2,7 @@
 import type { Json } from '../../../base/json/value.js';
 import { readHandoffId } from '../../../core/ports/handoffs/contract.js';
 import { LeaseLost } from '../../../core/queue/task/errors.js';
-import { failureKey, readFailures, recordOf, withdrawalKey } from '../../../core/worker/attempt/failure-records.js';
+import { failureKey, readFailures, recordOf, withdrawalKey } from '../../../core/worker/attempt/call-records.js';
 import { requestHandOff } from '../../../core/workflows/engine/hand-off.js';
 import type { HandOffOptions } from '../../../core/workflows/engine/step-options.js';
 import { TaskView } from '../../../core/workflows/engine/task-view.js';

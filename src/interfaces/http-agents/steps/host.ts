@@ -10,7 +10,7 @@ import type { Await } from '../../../base/waiting.js';
 import type { BudgetPolicy } from '../../../core/policies/budgets/tasks/policy.js';
 import type { AttemptEnd } from '../../../core/queue/attempt/rules/verdict.js';
 import { failureOf } from '../../../core/queue/attempt/settle.js';
-import { LeaseLost, Suspended } from '../../../core/queue/task/errors.js';
+import { GuardAsks, LeaseLost, Suspended } from '../../../core/queue/task/errors.js';
 import { isUnderBudget, originBelow, placeOf } from '../../../core/queue/task/lineage.js';
 import type { Origin } from '../../../core/queue/task/origin.js';
 import { acquiredBy, isStricter, type Untrusted } from '../../../core/queue/task/untrusted/contract.js';
@@ -40,6 +40,9 @@ export interface HostRequest {
   /** Aborts when the agent disconnects. */
   readonly signal?: AbortSignal | undefined;
 }
+
+/** 'guarded' ends only the request, which the agent repeats after the approval. */
+type RequestEnd = EarlyEnd | 'lost' | 'guarded';
 
 export class RemoteHost implements Host {
   readonly id: string;
@@ -77,7 +80,7 @@ export class RemoteHost implements Host {
   readonly #abort = new AbortController();
   readonly #stopping = new AbortController();
   #marking: Promise<void> | undefined;
-  #end: EarlyEnd | 'lost' | undefined;
+  #end: RequestEnd | undefined;
   #cachedBytes = 0;
 
   /** Rejects with LEASE_LOST. */
@@ -218,9 +221,16 @@ export class RemoteHost implements Host {
         this.#stop(end, why);
         return why;
       },
+      waitInMemory: this.isResident ? () => this.#stopForGuard() : undefined,
     };
     this.#marking = acquireMark(deps, mark, this.#marking);
     return this.#marking;
+  }
+
+  async #stopForGuard(): Promise<never> {
+    const why = GuardAsks(this.id);
+    this.#stop('guarded', why);
+    throw why;
   }
 
   abandon(why: Error): void {
@@ -231,7 +241,7 @@ export class RemoteHost implements Host {
     this.#stop({ kind: 'handed_back' }, why);
   }
 
-  #stop(end: EarlyEnd | 'lost', why: Error): void {
+  #stop(end: RequestEnd, why: Error): void {
     this.#end ??= end;
     this.#abort.abort(why);
   }
@@ -243,7 +253,7 @@ export class RemoteHost implements Host {
 
   /**
    * Runs the work of the request, and settles the attempt if the engine has ended it. An error of the engine fails the
-   * attempt, as it does in an SDK agent. Rejects with LEASE_LOST, or with an outage.
+   * attempt, as it does in an SDK agent. Rejects with LEASE_LOST or GUARD_ASKS, or with an outage.
    */
   async serve<T>(work: () => Promise<T>): Promise<T | Ended> {
     const [result] = await Promise.allSettled([work()]);
@@ -251,6 +261,7 @@ export class RemoteHost implements Host {
     // Stops the retries of calls that outlive the request.
     this.#abort.abort(LeaseLost(this.id));
     if (end === 'lost') throw LeaseLost(this.id);
+    if (end === 'guarded') throw GuardAsks(this.id);
     if (end !== undefined) return this.#settle(end);
     if (result.status === 'fulfilled') return result.value;
     if (!(result.reason instanceof MusterError) || isOutage(result.reason)) throw result.reason;

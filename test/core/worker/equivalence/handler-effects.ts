@@ -1,4 +1,4 @@
-// Random plain handlers with loops, `try`, `finally`, locks, waits, unrecorded effects and calls of the client, and the code that runs them.
+// Random plain handlers with loops over fixed and changing data, `try`, `finally`, locks, waits, unrecorded effects and calls of the client, and the code that runs them.
 import type { Chance } from '../../../../src/interfaces/testing/simulation/seeded-random.js';
 
 const ACTIONS = ['submit', 'run', 'publish', 'broadcast', 'request', 'once', 'subtask', 'sleep', 'plain'] as const;
@@ -15,7 +15,7 @@ export interface Action {
 export type Statement =
   | Action
   | { readonly kind: 'try' | 'finally' | 'allSettled'; readonly blocks: readonly [Block, Block] }
-  | { readonly kind: 'twice' | 'lock'; readonly blocks: readonly [Block] };
+  | { readonly kind: 'twice' | 'each' | 'lock'; readonly blocks: readonly [Block] };
 export type Block = readonly Statement[];
 
 export function generateHandler(chance: Chance): Block {
@@ -28,8 +28,8 @@ export function generateHandler(chance: Chance): Block {
   const block = (depth: number): Block =>
     Array.from({ length: pick([1, 2, 3]) }, (): Statement => {
       if (depth === 0 || chance.next() < 0.5) return action();
-      const kind = pick(['try', 'try', 'finally', 'allSettled', 'twice', 'lock'] as const);
-      if (kind === 'twice' || kind === 'lock') return { kind, blocks: [block(depth - 1)] };
+      const kind = pick(['try', 'try', 'finally', 'allSettled', 'twice', 'each', 'lock'] as const);
+      if (kind === 'twice' || kind === 'each' || kind === 'lock') return { kind, blocks: [block(depth - 1)] };
       return { kind, blocks: [block(depth - 1), block(depth - 1)] };
     });
   return [{ kind: 'try', blocks: [block(2), block(1)] }, action(), action()];
@@ -38,9 +38,13 @@ export function generateHandler(chance: Chance): Block {
 /** `key`: unique in the run. Rejects if the action fails. */
 export type Perform = (action: Action, key: string) => Promise<unknown>;
 
-/** `onBlock`: gets each `catch` and `finally` block that begins. Resolves to whether the program has thrown. */
+/**
+ * `rows`: the data of the loops `each`. `onBlock` gets each `catch` and `finally` block that begins. Resolves to whether the
+ * program has thrown.
+ */
 export async function runHandler(
   program: Block,
+  rows: readonly number[],
   perform: Perform,
   onBlock: (name: string) => void,
   lock: (name: string, work: () => Promise<void>) => Promise<void> = (_, work) => work(),
@@ -50,6 +54,7 @@ export async function runHandler(
       const at = `${path}.${i}`;
       if ('label' in statement) await perform(statement, at);
       else if (statement.kind === 'twice') for (const round of 'ab') await run(statement.blocks[0], at + round);
+      else if (statement.kind === 'each') for (const row of rows) await run(statement.blocks[0], `${at}r${row}`);
       else if (statement.kind === 'lock') await lock(`db:${at}`, () => run(statement.blocks[0], `${at}l`));
       else if (statement.kind === 'allSettled')
         await Promise.allSettled(statement.blocks.map((branch, n) => run(branch, `${at}p${n}`)));

@@ -1,5 +1,5 @@
-// Stores the failures of one effect or wait among the records of its task, numbered from 1. A record cannot be changed,
-// so a second record withdraws the first.
+// The records that a task keeps about its calls, beside their results. A record cannot be changed, so a list is a series
+// of records, numbered from 1, and a second record withdraws a failure.
 
 import { digestOf } from '../../../base/json/digest.js';
 import type { TaskLookup } from '../../queue/task/lookup.js';
@@ -7,9 +7,25 @@ import { CALL } from '../../queue/task/rules/reserved-keys.js';
 import type { Task } from '../../tasks/contract.js';
 import type { EffectStore } from '../../tasks/effects/store.js';
 
+const MAX_BATCH = 1000;
+
 export const recordOf = (...identity: readonly unknown[]): string => CALL + digestOf(identity);
 export const failureKey = (record: string, number: number): string => `${record}:failure ${number}`;
 export const withdrawalKey = (record: string, number: number): string => `${failureKey(record, number)}:thrown`;
+
+/** The records whose keys are `prefix` and a number, in order. */
+export async function readList<T>(tasks: EffectStore, id: string, prefix: string): Promise<T[]> {
+  const list: T[] = [];
+  for (let count = 4; ; count = Math.min(count * 4, MAX_BATCH)) {
+    const keys = Array.from({ length: count }, (_, i) => prefix + (list.length + i + 1));
+    const found = await tasks.observe({ id, keys });
+    if (found.outcome !== 'seen') return list;
+    for (const json of found.values) {
+      if (json === undefined) return list;
+      list.push(JSON.parse(json) as T);
+    }
+  }
+}
 
 /** In order. A failure that was withdrawn is null. */
 export async function readFailures<T>(tasks: EffectStore, id: string, record: string): Promise<(T | null)[]> {
