@@ -191,7 +191,7 @@ it('finishes every graph although too many nodes of the agent are waiting', asyn
   const crowded = await agent('crowded', graphCapability('graph', graph), options).start(stage.client);
   try {
     const tasks = [await submit(), await submit(), await submit()];
-    await stage.untilSuspended(tasks[0]!);
+    await stage.untilSuspended(tasks[1]!);
     await stage.start(drafter);
     await Promise.all(tasks.map((task) => stage.client.result(task)));
     expect(calls).toHaveLength(3);
