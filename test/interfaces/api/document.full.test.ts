@@ -619,6 +619,25 @@ describe('every operation', () => {
     expect((await call('removeAgent', { path })).status).toBe(204);
   });
 
+  it('a resident handler that a guard stops', async () => {
+    const agent = { agent_id: 'dyer' };
+    const capabilities = [{ name: 'dye', untrusted: 'ask' }];
+    await call('registerAgent', { body: { ...agent, agent_name: 'Dyer', capabilities } });
+    await call('submitTask', { body: { capability: 'dye' } });
+    const claimed = await call('claimTasks', { path: agent, body: { holding: [], wait_seconds: 20 } });
+    const [{ id, token }] = claimed.body.tasks;
+    const path = { ...agent, task_id: id };
+    const body = { token, resident: true };
+    const read = () => call('markUntrusted', { path, body: { ...body, source: 'web' } });
+    expect((await read()).body.code).toBe('GUARD_ASKS');
+    expect((await call('awaitGuard', { path, body })).body).toEqual({ resident: true });
+    await fleet.client.approve(id);
+    expect((await call('resumeCachedWorkflow', { path, body })).body.outcome).toBe('resumed');
+    expect((await read()).status).toBe(204);
+    expect((await call('completeTask', { path, body: { token } })).status).toBe(204);
+    expect((await call('removeAgent', { path: agent })).status).toBe(204);
+  });
+
   it('schedules', async () => {
     const spec = { name: 'nightly', cron: '0 3 * * *', task: { capability: 'mill' } };
     const path = { name: 'nightly' };
