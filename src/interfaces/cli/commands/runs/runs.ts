@@ -8,8 +8,7 @@ import type { ListedRun } from '../../../../modules/views/tasks/contract.js';
 import { readPaths } from '../../../../modules/views/tree/paths.js';
 import { listStoredRuns } from '../../../operations/runs.js';
 import { quote, readCount, readTenant } from '../../input/option-values.js';
-import { namedTable } from '../../output/named-table.js';
-import { type Output, painted } from '../../output/output.js';
+import { namedTable, type Output, painted } from '../../output/output.js';
 import { type Args, type Options, text } from '../../program/command.js';
 import { withStores } from '../../runtime/connections.js';
 import { collectPages } from '../../runtime/pages.js';
@@ -34,13 +33,16 @@ export async function runs(output: Output, _words: Args, options: Options): Prom
   };
   return withStores(async (stores) => {
     const { items } = await collectPages(filter.limit, (at) => listStoredRuns.run(stores, { ...filter, ...at }));
-    const paths = await readPaths(stores.tasks, output.json ? [] : items.map(({ id }) => id));
+    const ids = output.json ? [] : items.map(({ id }) => id);
+    const [paths, tasks] = await Promise.all([readPaths(stores.tasks, ids), stores.tasks.findTreeTasks(ids)]);
+    // A task that others have joined, such as a workflow with compensation, is no longer listed as standalone.
+    const capabilities = new Map(tasks.map(({ id, capability }) => [id, capability]));
     output.result({ items }, () =>
       items.length === 0
         ? 'No runs found.'
         : namedTable(
             ['run', 'status', 'tasks', 'failed', 'duration', 'submitted', 'capability and labels'],
-            items.map(row),
+            items.map((listed) => row({ capability: capabilities.get(listed.id), ...listed })),
             items.map(({ id }) => paths.get(id)),
           ),
     );
