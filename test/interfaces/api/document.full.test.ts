@@ -560,6 +560,7 @@ describe('every operation', () => {
     expect((await say('releaseReservation', held, { key: 'a' })).status).toBe(204);
     expect((await say('settleReservation', held, { key: 'a', used: { usd: 1 } })).body).toEqual({ left: { usd: 3 } });
     expect((await say('outlineSteps', held, {})).body.steps).toEqual([]);
+    expect((await say('awaitGuard', held, { resident: true })).body).toEqual({});
     expect((await say('resumeCachedWorkflow', held, {})).body).toEqual({});
     const modelCall = { key: 'b', model: { provider: 'openai', name: 'gpt-4o' }, prompt: { sample: 'Hi', bytes: 2 } };
     const unpriced = { ...modelCall, model: { provider: 'openai', name: 'mystery' } };
@@ -616,6 +617,25 @@ describe('every operation', () => {
     const replaced = await call('beatAgent', { path, body: { instance: 'http:earlier-000000' } });
     expect([replaced.status, replaced.body.code]).toEqual([409, 'AGENT_REPLACED']);
     expect((await call('removeAgent', { path })).status).toBe(204);
+  });
+
+  it('a resident handler that a guard stops', async () => {
+    const agent = { agent_id: 'dyer' };
+    const capabilities = [{ name: 'dye', untrusted: 'ask' }];
+    await call('registerAgent', { body: { ...agent, agent_name: 'Dyer', capabilities } });
+    await call('submitTask', { body: { capability: 'dye' } });
+    const claimed = await call('claimTasks', { path: agent, body: { holding: [], wait_seconds: 20 } });
+    const [{ id, token }] = claimed.body.tasks;
+    const path = { ...agent, task_id: id };
+    const body = { token, resident: true };
+    const read = () => call('markUntrusted', { path, body: { ...body, source: 'web' } });
+    expect((await read()).body.code).toBe('GUARD_ASKS');
+    expect((await call('awaitGuard', { path, body })).body).toEqual({ resident: true });
+    await fleet.client.approve(id);
+    expect((await call('resumeCachedWorkflow', { path, body })).body.outcome).toBe('resumed');
+    expect((await read()).status).toBe(204);
+    expect((await call('completeTask', { path, body: { token } })).status).toBe(204);
+    expect((await call('removeAgent', { path: agent })).status).toBe(204);
   });
 
   it('schedules', async () => {
@@ -1184,6 +1204,7 @@ describe('every error', () => {
     lendSlots: { token: 1, lend: true },
     releaseReservation: { token: 1, key: 'a' },
     outlineSteps: { token: 1 },
+    awaitGuard: { token: 1, resident: true },
     resumeCachedWorkflow: { token: 1 },
     beginModelCall: {
       token: 1,
