@@ -6,7 +6,7 @@ import { keptBroadcastsQueue } from '../../src/base/bus/names.js';
 import { ladderEntrance } from '../../src/base/bus/topology.js';
 import { readYaml } from '../../src/base/json/yaml.js';
 import { brokerUsers } from '../../src/modules/tenancy/server-users/broker-users.js';
-import { fitPatterns } from '../../src/modules/tenancy/server-users/pattern-limit.js';
+import { fitPatterns, renderWarnings } from '../../src/modules/tenancy/server-users/pattern-limit.js';
 import { postgresUsers } from '../../src/modules/tenancy/server-users/postgres-users.js';
 import { connectionNames, readRoster } from '../../src/modules/tenancy/server-users/roster.js';
 
@@ -167,6 +167,11 @@ describe('a publisher without Redis', () => {
       'run',
     ];
     expect(allowed(topics)).toEqual(topics);
+  });
+
+  it('is named in a warning about rendered files, unless its permission is short', () => {
+    expect(renderWarnings([user!])).toEqual([expect.stringContaining(`permissions of ${user!.name}.`)]);
+    expect(renderWarnings(fitPatterns([user!], 1024))).toEqual([]);
   });
 
   it.each([1024, 4096])('gets a permission that a RabbitMQ with a limit of %i bytes accepts', (limit) => {

@@ -56,7 +56,8 @@ describe.each(sampleOf(['with', 'without']))('%s PostgreSQL', (mode) => {
     w = await DeployedWorld.open({ settings: { ...postgres, MUSTER_BLOBS: pathToFileURL(blobs).href } });
     await w.join('ann', OFFERS, { release: 'r1' });
     const grants = { subscriptions: ['of-grant'], schedules: ['of-grant'], approvals: true };
-    await w.logins.apply({ users: [{ name: 'shop', role: 'publisher', postgres: true, ...grants }] });
+    const kiosk = { name: 'kiosk', role: 'publisher', postgres: true };
+    await w.logins.apply({ users: [kiosk, { ...kiosk, name: 'shop', ...grants }] });
     manager = await w.connect('manager');
   });
   afterAll(() => w.close().finally(() => rmSync(blobs, { recursive: true })));
@@ -66,7 +67,7 @@ describe.each(sampleOf(['with', 'without']))('%s PostgreSQL', (mode) => {
       [
         ['agent', 'agent.ann'],
         ['grant', 'shop'],
-        ['publisher', 'publisher'],
+        ['publisher', 'kiosk'],
         ['operator', 'operator'],
       ] as const,
       2,

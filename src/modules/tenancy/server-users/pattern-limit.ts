@@ -3,6 +3,7 @@
 //
 // Invariant: no plan contains a change that the broker would refuse for this reason, so a roster is never half applied.
 
+import { isDeepStrictEqual } from 'node:util';
 import { InvalidInput } from '../../../base/errors/errors.js';
 import { list } from '../../../base/wording.js';
 import { type BrokerUser, withShortEventPattern } from './broker-users.js';
@@ -33,6 +34,13 @@ function problemOf(users: readonly BrokerUser[], limit: number): string | undefi
 export function patternWarnings(users: readonly BrokerUser[]): string[] {
   const problem = problemOf(users, HIGH_LIMIT);
   return problem === undefined ? [] : [`Warning: ${problem}.`];
+}
+
+/** For files that an unknown broker will read. */
+export function renderWarnings(users: readonly BrokerUser[]): string[] {
+  const names = users.filter((user) => !isDeepStrictEqual(user, withShortEventPattern(user))).map(({ name }) => name);
+  const note = `RabbitMQ 4.2 since 4.2.8, 4.3.2 to 4.3.7, 4.4.0 and 4.4.1 refuse the permissions of ${list(names, 5)}. With these, use 'muster access apply'.`;
+  return [...patternWarnings(users), ...(names.length === 0 ? [] : [note])];
 }
 
 /** The longest pattern that this broker accepts, in bytes. It is not asked if every broker accepts those of the users. */

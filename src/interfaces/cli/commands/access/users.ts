@@ -15,7 +15,7 @@ import { lostInRedis, type RedisChange } from '../../../../modules/tenancy/serve
 import { type BrokerUser, brokerUsers } from '../../../../modules/tenancy/server-users/broker-users.js';
 import { aclFile, definitions, script } from '../../../../modules/tenancy/server-users/definitions.js';
 import { openManagement, vhostOf } from '../../../../modules/tenancy/server-users/management.js';
-import { patternWarnings } from '../../../../modules/tenancy/server-users/pattern-limit.js';
+import { patternWarnings, renderWarnings } from '../../../../modules/tenancy/server-users/pattern-limit.js';
 import { type RedisUser, redisUsers } from '../../../../modules/tenancy/server-users/redis-users.js';
 import { type Roster, rosterOf } from '../../../../modules/tenancy/server-users/roster.js';
 import { refuseLossyServers } from '../../../../modules/views/overview/lossy-servers.js';
@@ -49,7 +49,7 @@ function render(output: Output, users: Users, format: (typeof FORMATS)[number], 
   const { broker, secrets, vhost, config } = users;
   const redis = users.redis(config.REDIS_URL !== undefined && isCluster(config.REDIS_URL));
   const { passwords } = secrets;
-  for (const warning of patternWarnings(broker)) output.note(warning);
+  for (const warning of renderWarnings(broker)) output.note(warning);
   secrets.saveNew();
   const texts = {
     definitions: `${JSON.stringify(definitions(broker, passwords, vhost, config.MUSTER_PREFIX), undefined, 2)}\n`,
