@@ -39,6 +39,8 @@ interface Call extends Omit<Bill, 'cost'> {
   receivedBytes: number;
   hasReasoned?: boolean;
   hasResponse?: boolean;
+  /** Its model has called another one. */
+  hasInner?: boolean;
   /** The usage of the calls that its model has made to other models, which are charged themselves. */
   readonly inner: ReportedUsage[];
   readonly tellOuter: ((usage: ReportedUsage) => void) | undefined;
@@ -235,16 +237,29 @@ export class ModelMeter extends BaseCallbackHandler {
       throw signal.reason;
     }
     this.#calls.set(id, call);
+    onEnd(this.#context, () => this.#estimateUnfinished(id));
     watchCall({
       beforeRetry: (error) => this.#beforeRetry(id, error),
       onLeft: () => this.#leave(id),
       onResponse: () => void Object.assign(this.#calls.get(id) ?? {}, { hasResponse: true }),
       beforeInner: async () => {
+        Object.assign(this.#calls.get(id) ?? {}, { hasInner: true });
         // The inner call could wait for it forever.
         await this.#calls.get(id)?.reservation?.release();
         return (usage) => void call.inner.push(usage);
       },
     });
+  }
+
+  /** LangChain never ends a stream that nobody reads. The call stays open, because its usage replaces the estimate. */
+  #estimateUnfinished(id: string): void {
+    const call = this.#calls.get(id);
+    if (call?.reservation === undefined) return;
+    const isAnswering = call.hasResponse || (call.receivedBytes > 0 && !call.hasInner);
+    if (!isAnswering) return;
+    // Unless the request was aborted, the provider may continue to generate.
+    const charged = charge(call, ...interrupted(call, !this.#context.signal.aborted));
+    inBackground(servicesOf(this.#context.client).emitter, 'charge an unread stream', charged);
   }
 
   async #leave(id: string): Promise<void> {

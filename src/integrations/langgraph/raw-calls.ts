@@ -47,10 +47,17 @@ function textsIn(value: unknown): string[] {
 
 /** Whether a result is the vector of a text or a list of them, possibly under a provider's name for that. */
 export function isEmbedding(result: unknown): boolean {
-  const { embedding, embeddings = embedding ?? result } = Object(result);
+  const { id, ids, embedding, embeddings = embedding ?? result } = Object(result);
+  const isStored = (embedding === undefined ? ids : id) !== undefined;
   const vector = Array.isArray(embeddings?.[0]) ? embeddings[0] : embeddings;
   const isNumeric = Array.isArray(vector) && vector.length >= MIN_DIMENSIONS && vector.every(Number.isFinite);
-  return isNumeric && !vector.every(Number.isInteger);
+  return !isStored && isNumeric && !vector.every(Number.isInteger) && isAroundZero(vector);
+}
+
+/** About half of an embedding's components are negative, unlike prices, scores and most other measurements. */
+function isAroundZero(values: readonly number[]): boolean {
+  const negativeShare = values.filter((value) => value < 0).length / values.length;
+  return negativeShare > 0.1 && negativeShare < 0.9;
 }
 
 /** In LangChain's form, as far as an estimate needs it. The Base64 of a file must not count as text. */

@@ -322,7 +322,7 @@ describe('an embedding model with another format', () => {
     expect(await run(embed, 1)).toMatchObject({ error: 'BUDGET_SPENT', requests: 0 });
   });
 
-  const vector = Array.from({ length: 384 }, (_, i) => 1 / (i + 2));
+  const vector = Array.from({ length: 384 }, (_, i) => Math.sin(i) / 14);
   const returning = <T>(result: T) => new AsyncCaller({}).call(async () => result);
   const local = { embedQuery: () => returning(vector), embedDocuments: () => returning([vector]) };
 
@@ -338,8 +338,13 @@ describe('an embedding model with another format', () => {
     });
   });
 
-  it('is not mistaken for a list of ids', async () => {
-    expect(await run(() => returning([...vector.keys()]), 1000)).toMatchObject({ error: undefined });
+  it.each<[string, unknown]>([
+    ['a list of ids', [...vector.keys()]],
+    ['a series of prices', vector.map((value) => 100 + value)],
+    ['a search that returns stored vectors', { ids: ['a'], documents: ['Hi'], embeddings: [vector] }],
+    ['a row with its vector', { id: 1, embedding: vector }],
+  ])('is not mistaken for %s', async (_, result) => {
+    expect(await run(() => returning(result), 1000)).toMatchObject({ error: undefined, tokens: undefined });
   });
 });
 
@@ -363,6 +368,32 @@ it('a stalled stream that its handler leaves unread is charged, and keeps no res
     (found) => (found?.spent.tokens ?? 0) > 0,
   );
   expect(budget?.reserved.tokens ?? 0).toBe(0);
+});
+
+it("a model's stream that outlasts its handler is charged an estimate, which its usage replaces", async () => {
+  const { promise: isRead, resolve: readOn } = Promise.withResolvers<void>();
+  class Stalling extends Chat {
+    override async *_streamResponseChunks(...[, , callbacks]: Partial<Parameters<BaseChatModel['_generate']>>) {
+      for await (const chunk of super._streamResponseChunks()) {
+        await callbacks?.handleLLMNewToken(chunk.text);
+        yield chunk;
+        await isRead;
+      }
+    }
+  }
+  let stream!: AsyncIterable<unknown>;
+  code = async () => {
+    stream = await new Stalling().stream('Hi');
+  };
+  const task = await stage.client.submit('handler', {}, { budget: { tokens: 100_000 } });
+  const budget = await eventually(
+    () => stage.client.budgets.get(task),
+    (found) => (found?.spent.tokens ?? 0) > 0,
+  );
+  expect(budget?.reserved.tokens ?? 0).toBe(0);
+  readOn();
+  await read(stream);
+  expect((await stage.client.budgets.get(task))?.spent.tokens).toBe(600);
 });
 
 it('a wrapped embedding model is charged only its estimate', async () => {
