@@ -103,6 +103,20 @@ describe('muster schedule', () => {
     }
   }, 120_000);
 
+  it('shows that the held occurrence of a paused schedule waits for the schedule', async () => {
+    const { schedules } = w.client;
+    await w.manager();
+    await schedules.add({ name: 'held', every_ms: 1000, overlap: 'queue', task: { capability: 'unoffered' } });
+    await eventually(
+      () => schedules.get('held'),
+      (found) => found?.queued_at !== undefined,
+      { withinMs: 15_000 },
+    );
+    await schedules.pause('held');
+    expect((await muster(['schedule', 'show', 'held'], env)).out).toContain('waits for the schedule to be resumed');
+    await schedules.remove('held');
+  }, 60_000);
+
   it.each([
     [['--cron', '61 * * * *'], 'minute: 61'],
     [['--cron', '0 0 30 2 *'], 'never fires'],

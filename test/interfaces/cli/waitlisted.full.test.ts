@@ -1,4 +1,4 @@
-// What `muster task show` and `muster task cancel` say about the published tasks that a cap keeps in RabbitMQ.
+// What the CLI says about the published tasks that a cap keeps in RabbitMQ.
 // As an administrator: the test sets the cap in the store. The suite of waitlists uses the shipped logins.
 
 import { publish, until, waitlisted } from '../../core/policies/backlog/waitlists.suite.js';
@@ -18,6 +18,7 @@ it('names the commands that find and cancel a waitlisted task by its id', async 
     expect([shown.code, shown.err]).toEqual([3, expect.stringContaining("'muster task cancel --id late --dry-run'")]);
     const preview = await muster(['task', 'cancel', '--id', 'late', '--dry-run'], environmentOf(w));
     expect(preview.out).toContain('1 task would be cancelled');
+    expect((await muster(['tenant', 'export', 'acme'], environmentOf(w))).err).toContain("1 tasks of 'acme' exported");
 
     const { code, err } = await muster(['task', 'cancel', 'late'], environmentOf(w));
     expect([code, err]).toEqual([3, expect.stringContaining("run 'muster task cancel --id late --yes'")]);

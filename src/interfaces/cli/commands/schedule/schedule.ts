@@ -152,8 +152,11 @@ function scheduleText(schedule: Schedule, next: readonly string[]): string[] {
   ]);
 }
 
-const awaited = ({ waits_for: task }: { readonly waits_for?: string | undefined }): string =>
-  task === undefined ? 'the previous one, or for room' : `task ${task} to end, and for its handler to return`;
+function awaited({ paused, waits_for: task }: Schedule): string {
+  // No manager checks a paused schedule, so its `waits_for` may be outdated.
+  if (paused) return 'the schedule to be resumed';
+  return task === undefined ? 'the previous one, or for room' : `task ${task} to end, and for its handler to return`;
+}
 
 export const schedulePause = performs(pauseSchedule, ({ output, answer: paused }) => {
   output.redactedResult(paused, () => `${paused.name} is paused; tasks already submitted continue`);

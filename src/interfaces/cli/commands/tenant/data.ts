@@ -28,16 +28,18 @@ export async function tenantExport(output: Output, [name]: readonly unknown[], o
   return withClient(async (client) => {
     const to = file === undefined ? undefined : openForWriting(file);
     let lines = 0;
+    let waitlisted = 0;
     const { counts, problems } = await exportTenant(client.instance, tenant, {
       actor: cliCaller(client).actor,
       write(line) {
+        if ('kind' in line && line.kind === 'waitlisted') waitlisted += 1;
         output.progress(`export: ${digits(++lines)} lines so far`);
         if (to === undefined) write(1, `${printableJson(line)}\n`);
         else writeFileSync(to, `${printableJson(line)}\n`);
       },
     });
     if (to !== undefined) closeSync(to);
-    const summary = `${digits(counts.tasks)} tasks of '${tenant}' exported in ${digits(lines)} lines`;
+    const summary = `${digits(counts.tasks + waitlisted)} tasks of '${tenant}' exported in ${digits(lines)} lines`;
     if (file === undefined) for (const line of [summary, ...problemLines(problems)]) output.note(line);
     else output.result({ tenant, file, lines, problems }, () => [`${summary} to ${file}`, ...problemLines(problems)]);
     return (problems.length === 0 ? EXITS.ok : EXITS.failed).code;
