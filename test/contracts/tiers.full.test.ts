@@ -35,7 +35,9 @@ function aProject(files: Record<string, string>, copies: readonly string[]): str
 
 function selectedFiles(selection: readonly string[]): string[] {
   const args = ['node_modules/jest/bin/jest.js', '--listTests', '--json', ...selection];
-  return JSON.parse(execFileSync(process.execPath, args, { cwd: root, encoding: 'utf8', stdio: 'pipe' }));
+  // With all cases, the files of muster/ai run a second time, on the earlier version of the AI SDK.
+  const env = { ...process.env, MUSTER_TEST_CASES: 'few' };
+  return JSON.parse(execFileSync(process.execPath, args, { cwd: root, env, encoding: 'utf8', stdio: 'pipe' }));
 }
 
 it('every test file is in exactly one part of test:full', () => {
