@@ -29,7 +29,8 @@ export async function describeRoot({ tasks, budgets }: SearchStores, id: string)
   ]);
   if (run === undefined || own.length === 0) return undefined;
   const single = own.find((task) => task.id === id);
-  const [first, ending] = await Promise.all([tasks.find((single ?? own[0]!).id), endingOf(tasks, run)]);
+  const first = await tasks.find((single ?? own[0]!).id);
+  const ending = await endingOf(tasks, run, first);
   const isPattern = first?.capability === RUN_PATTERN;
   const name = run.name ?? (isPattern && single !== undefined ? patternNameOf(first) : undefined) ?? nameOf(own);
   const summary = summaryOf(isPattern ? Object(first.parameters).input : first?.parameters, {
@@ -62,11 +63,17 @@ function nameOf(own: readonly Task[]): string {
   return [...names.slice(0, MAX_NAMES), ...(names.length > MAX_NAMES ? ['…'] : [])].join(', ');
 }
 
-async function endingOf(tasks: Tasks, { id, status }: Run): Promise<Pick<ListedExecution, 'state' | 'error'>> {
+/** `known` is not read again, since its parameters may be large. */
+async function endingOf(
+  tasks: Tasks,
+  { id, status }: Run,
+  known: Task | undefined,
+): Promise<Pick<ListedExecution, 'state' | 'error'>> {
   if (status !== 'failed') return { state: status === 'completed' ? 'completed' : 'running' };
-  const { tasks: found, next } = await tasks.page({ run: id, states: ['dead'], limit: 1 });
+  const { tasks: found, next } = await tasks.page({ run: id, states: ['dead'], limit: 1, outline: true });
   const [dead] = found;
   if (dead === undefined) return { state: next === undefined ? 'cancelled' : 'failed' };
-  const message = dead.error?.message ?? dead.reason;
+  const whole = dead.id === known?.id ? known : await tasks.find(dead.id);
+  const message = whole?.error?.message ?? dead.reason;
   return { state: 'failed', ...(message !== undefined && { error: errorLine(message) }) };
 }
