@@ -31,7 +31,10 @@ export const scheduleChange = (action: string, name: string): Change => ({
     if (found === undefined) return undefined;
     if (action === 'schedule.run') return { last_task: found.lastTask };
     const { name: _, task, ...timing } = found.spec;
-    const { parameters, ...taskOptions } = task;
+    const { parameters, ...options } = task;
+    // The erasure of a tenant does not reach the journal.
+    const taskOptions =
+      task.tenant === undefined ? options : { capability: task.capability, options: digestOf(options) };
     return { ...timing, ...taskOptions, input: digestOf(parameters ?? {}), paused: found.paused };
   },
 });
