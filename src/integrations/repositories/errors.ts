@@ -2,7 +2,10 @@
 // should check `code`, not the message.
 import { type ErrorTraits, MusterError } from '../../base/errors/muster-error.js';
 
-/** `retryable: false`: another attempt with the same input would fail in the same way. */
+/**
+ * `retryable: false`: another attempt with the same input would fail in the same way. A retryable error with a 5xx status
+ * counts as an outage, during which a task is repeated without using its attempts.
+ */
 const failures = {
   NOT_A_REPOSITORY: { status: 422, retryable: false },
   UNKNOWN_COMMIT: { status: 422, retryable: false },
@@ -28,7 +31,7 @@ const failures = {
   BUILD_FAILED: { status: 422, retryable: false },
   NOTHING_TO_DEPLOY: { status: 422, retryable: false },
   TOO_LARGE: { status: 413, retryable: false },
-  UNHEALTHY: { status: 502, retryable: true },
+  UNHEALTHY: { status: 424, retryable: true },
   RELEASE_BROKEN: { status: 502, retryable: false },
   MODEL_FAILED: { status: 502, retryable: true },
   NO_SUCH_SITE: { status: 404, retryable: false },
@@ -38,15 +41,15 @@ const failures = {
   COMMANDS_CHANGED: { status: 409, retryable: false },
   TOO_MANY_SITES: { status: 409, retryable: false },
   NOT_CORRECTED: { status: 422, retryable: false },
-  NO_CODER: { status: 503, retryable: true },
-  CODER_FAILED: { status: 502, retryable: true },
+  NO_CODER: { status: 424, retryable: true },
+  CODER_FAILED: { status: 424, retryable: true },
   CODER_MISCONFIGURED: { status: 500, retryable: false },
   CODER_REFUSED: { status: 422, retryable: false },
   APPROVAL_SKIPPED: { status: 409, retryable: false },
   SECRET_IN_CHANGE: { status: 422, retryable: false },
   TOO_MANY_TURNS: { status: 422, retryable: false },
-  GIT_FAILED: { status: 500, retryable: true },
-  COMMAND_MISSING: { status: 500, retryable: true },
+  GIT_FAILED: { status: 424, retryable: true },
+  COMMAND_MISSING: { status: 424, retryable: true },
 } as const satisfies Record<string, ErrorTraits>;
 
 /** The codes of ReferenceFailure. */

@@ -176,14 +176,16 @@ it.each(['none', 'given', 'added'] as const)(
         return texts;
       };
       const name = `support-${++runs}`;
-      await offer(
+      const offered =
         host === 'workflow'
           ? workflow(name, (_, flow) => code(flow.context, flow))
-          : capability(name).handle((_, context) => code(context)),
-      );
+          : capability(name).handle((_, context) => code(context));
+      await offer(offered);
       const { id } = await world.client.submit(name, {});
       await world.advance(60_000);
       [deployed, begun] = [edited, deployAt];
+      // A handler waits in memory, and so runs the edited code only in another agent.
+      if (host === 'handler') await stopAgents().then(() => offer(offered));
       await world.until(world.client.approve(id));
       await world.advance(60_000);
 

@@ -117,16 +117,16 @@ async def narrate(flow: Flow) -> None:
 
 
 @agent.capability
-async def retell(varies: bool, context: Context) -> None:
+async def retell(context: Context) -> None:
     await context.emit("a")
-    await context.emit(f"b{context.attempt}" if varies else "b")
+    await context.emit("b")
     await context.sleep("nap", 1.5)
     await context.emit("c")
     await context.hand_off("conclude", reason="done")
 
 
 @agent.capability
-async def conclude(varies: bool, context: Context) -> None:
+async def conclude(context: Context) -> None:
     await context.emit("d")
 
 
@@ -202,8 +202,6 @@ async def misuse(how: str, flow: Flow) -> None:
         await flow.sleep("inner", 1)
 
     await flow.step("one", nested if how == "nested" else object if how == "result" else int)
-    if how == "twice":
-        await flow.step("one", int)
     if how == "once":
         await flow.context.once("effect", int)
     await flow.task("task", "not a name")

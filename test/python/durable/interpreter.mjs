@@ -5,6 +5,8 @@ import { agent, capability, connect, workflow } from 'muster';
 class Broken extends Error {}
 const failures = new Map();
 const idOf = (result) => result.id ?? result;
+/** A value that cannot be stored fails only when it is read. */
+const readWhole = (result) => (result.more === undefined ? result : result.id);
 
 function interpret(root, context, flow) {
   const order = [];
@@ -70,7 +72,7 @@ function interpret(root, context, flow) {
     if (flow === undefined)
       return op === 'step' ? context.once(name, (key) => code(node, key)) : context.subtask(name, capability, input);
     const retry = node.attempts && { max_attempts: node.attempts, base_ms: 20 };
-    if (op === 'step') return flow.step(name, (key) => code(node, key), { retry, undo }).then(idOf);
+    if (op === 'step') return flow.step(name, (key) => code(node, key), { retry, undo }).then(readWhole);
     if (op === 'spend') return flow.step(name, () => context.spend({ usd: 1 })).then(() => name);
     if (op === 'task') return flow.task(name, capability, input, { undo, priority });
     if (op === 'update') return flow.update(name, (state) => ({ ...state, last: name }));
