@@ -83,7 +83,7 @@ it('returns a failed build and a broken site to the coder before anyone is asked
     { write: ['broken', ''] },
     { end: 'end_turn' },
     { remove: 'broken' },
-    { write: ['index.html', '<link href="sale.css">'] },
+    { write: ['index.html', '<link rel="stylesheet" href="sale.css">'] },
     { end: 'end_turn' },
     PAGE,
   ]);
