@@ -30,7 +30,8 @@ def check_every_method(client):
             kinds = (inspect.Parameter.POSITIONAL_ONLY, inspect.Parameter.POSITIONAL_OR_KEYWORD)
             parameters = inspect.signature(method).parameters.values()
             try:
-                method(*("a" for one in parameters if one.kind in kinds), transaction=connection)
+                arguments = ([] if one.name == "tasks" else "a" for one in parameters if one.kind in kinds)
+                method(*arguments, transaction=connection)
                 joined.append(name)
             except TypeError as error:
                 assert "transaction" in str(error), (name, error)
