@@ -6,7 +6,7 @@ class Broken extends Error {}
 const failures = new Map();
 const idOf = (result) => result.id ?? result;
 /** A value that cannot be stored fails only when it is read. */
-const readWhole = (result) => (result.more === undefined ? result : result.id);
+const readWhole = (result) => result.more?.id ?? idOf(result);
 
 function interpret(root, context, flow) {
   const order = [];
